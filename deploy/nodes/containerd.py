@@ -1,8 +1,8 @@
-"""containerd's configuration on a node. Pure text; `argosy.deploy.nodes.node` writes it into the node.
+"""Generates a node's containerd configuration, which `argosy.deploy.nodes.node` writes into the node.
 
-What it sets and why: no raise of oom_score_adj and no RLIMITs (machines without CAP_SYS_RESOURCE), crun where it
-works, the sandbox image that is loaded at start, a streaming server on a free port of loopback (a node may share the
-machine's network), registries by `certs.d`; plugins that are not used are left out (memory, start-up).
+It restricts oom_score_adj and sets no rlimits, for hosts without CAP_SYS_RESOURCE. It uses crun where that works, the
+preloaded sandbox image, and `certs.d` for registries. The streaming server takes a free loopback port, as a node may
+share the host's network. Unused plugins are disabled to save memory and startup time.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ CRI: Final = "io.containerd.grpc.v1.cri"
 CONFIG: Final = "/etc/containerd/config.toml"
 CNI_CONF: Final = "/etc/cni/net.d"
 OTHERS_CNI_BIN: Final = "/opt/cni/bin"
-"""Where the DaemonSets of network plug-ins put their programs."""
+"""The directory in which the DaemonSets of CNI plugins install their binaries."""
 CNI_BIN: Final = ("/usr/lib/cni", OTHERS_CNI_BIN, "/usr/libexec/cni")
 
 _UNUSED = (
@@ -49,18 +49,20 @@ def runtime() -> str:
 
 
 def user_namespaces_handler(config: ClusterConfig) -> str:
-    """runc, unless a patch says what runs pods: crun looks for the sources of mounts as the pod's root, whom
-    containerd's folders keep out."""
+    """Return the runtime handler for user namespaces: runc, unless a patch configures the runtime.
+
+    crun resolves mount sources as the pod's root user, which cannot enter containerd's directories.
+    """
     return "" if any("runtime" in patch for patch in config.containerd) else "runc"
 
 
 def program() -> str:
-    """Distributions have it in /usr/bin, its own guide puts it into /usr/local/bin."""
+    """Return containerd's path. Distributions use /usr/bin, and its own guide uses /usr/local/bin."""
     return programs.find("containerd") or "/usr/bin/containerd"
 
 
 def search_path() -> str:
-    """PATH in a node. containerd takes the first shim and runc on it, which must not be those of an older one."""
+    """Return a node's PATH, ordered so that containerd finds its own shim and runc before older ones."""
     found = [program(), *filter(None, [programs.find("runc")])]
     usual = programs.SYSTEM.split(":")
     others = [folder for folder in map(os.path.dirname, found) if os.path.realpath(folder) not in usual]
@@ -73,17 +75,17 @@ def release() -> tuple[int, ...]:
 
 
 def cni_bin_folder() -> str:
-    """The folder with the CNI plugins: Debian's, else upstream's usual one."""
+    """Return the directory that holds the CNI plugins, preferring Debian's."""
     return next((folder for folder in CNI_BIN if os.path.exists(f"{folder}/bridge")), CNI_BIN[0])
 
 
 def cni_folders() -> list[tuple[str, str]]:
-    """Those that a node has for itself where its plug-in is another's, each with what it holds at first."""
+    """Return the directories that a node needs for a third-party CNI, each with the source of its contents."""
     return [(CNI_CONF, ""), (OTHERS_CNI_BIN, cni_bin_folder())]
 
 
 def config(*, default_runtime: str, cni_bin: str) -> str:
-    """The configuration file, version 2 (containerd 1.6 and newer read it)."""
+    """Return the configuration file in format version 2, which containerd 1.6 and newer read."""
     unused = ", ".join(f'"{name}"' for name in _UNUSED)
     return f"""version = 2
 root = "/var/lib/containerd"
@@ -134,7 +136,7 @@ disabled_plugins = [{unused}]
 
 
 def proxies(config: ClusterConfig) -> dict[str, str]:
-    """The machine's HTTP proxy, for pulling images; what is within the cluster is asked directly."""
+    """Return the host's HTTP proxy variables for image pulls, with the cluster's addresses in NO_PROXY."""
     said = {name: url for name, url in _said_proxies().items() if not _is_on_loopback(url)}
     if not said:
         return {}
@@ -144,7 +146,7 @@ def proxies(config: ClusterConfig) -> dict[str, str]:
 
 
 def unreachable_proxies() -> list[str]:
-    """Variables that name a proxy which nodes, in networks of their own, do not reach: they pull without it."""
+    """Return the proxy variables that point at loopback. Nodes cannot reach those, and pull without them."""
     return [name for name, url in _said_proxies().items() if _is_on_loopback(url)]
 
 
@@ -161,7 +163,7 @@ def _is_on_loopback(url: str) -> bool:
 
 
 def files(layout: Layout, config: ClusterConfig, mounts: Iterable[Mount] = ()) -> dict[str, str]:
-    """What containerd reads in a node that has these mounts: its configuration, and where images come from."""
+    """Return containerd's configuration and registry files for a node with these mounts, by path."""
     text = _config(config)
     kept = registry_hosts.load(layout)
     result = registry_files(kept, config)
@@ -180,7 +182,7 @@ def files(layout: Layout, config: ClusterConfig, mounts: Iterable[Mount] = ()) -
 
 
 def registry_files(kept: Mapping[str, Any], config: ClusterConfig) -> dict[str, str]:
-    """Those of a file (`registry_hosts.load`) and of `--registry`, by their paths in a node."""
+    """Return the saved registry files (`registry_hosts.load`) and those for `--registry`, by path in a node."""
     result = dict(kept["files"])
     for item in config.registries:
         name, _, url = item.partition("=")

@@ -1,8 +1,8 @@
-"""File systems of their own for nodes and store members: a file, a loop device, ext4.
+"""Gives nodes and etcd members their own ext4 file systems on loop devices.
 
-So a disk is as large as it is said to be, fills up alone, and tells how full it is; without one, a part's data is in
-a folder of the machine's disk. The supervisor mounts them before it starts what is on them;
-`argosy.deploy.lifecycle.cleanup` unmounts them.
+Such a disk has a fixed size, fills up independently and reports its own usage. Without one, the data is in a
+directory on the host's disk. The supervisor mounts them before use, and `argosy.deploy.lifecycle.cleanup` unmounts
+them.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ LEAST_BYTES: Final = 64 << 20
 
 
 def of_node(layout: Layout, name: str) -> str:
-    """The folder that is a node's /var."""
+    """Return the host directory that is a node's /var."""
     return f"{layout.node(name)}/var"
 
 
@@ -27,12 +27,12 @@ def of_store(layout: Layout, name: str) -> str:
 
 
 def is_own(folder: str) -> bool:
-    """Whether something is mounted on it."""
+    """Return whether a file system is mounted on the directory."""
     return os.path.ismount(folder)
 
 
 def ensure(folder: str, size_bytes: int) -> None:
-    """`folder` is a file system of that size, which outlives a reboot. Raises CommandError, OSError."""
+    """Create `folder` and, unless the size is 0, mount a persistent disk on it. Raises CommandError or OSError."""
     os.makedirs(folder, mode=0o755, exist_ok=True)
     if not size_bytes or is_own(folder):
         return
@@ -40,7 +40,7 @@ def ensure(folder: str, size_bytes: int) -> None:
     if not os.path.exists(image):
         with open(image + ".new", "wb") as file:
             file.truncate(size_bytes)
-        # Nothing is kept back for root: everything on a node is root's, and a full disk is to be full.
+        # Reserve no blocks for root: everything on a node runs as root, and a full disk must be full.
         netns.tool(
             ["mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1", image + ".new"]
         )
@@ -51,7 +51,7 @@ def ensure(folder: str, size_bytes: int) -> None:
 
 
 def release(folder: str) -> None:
-    """Unmount it, at the latest when its last user ends, and forget what was on it. Raises OSError."""
+    """Lazily unmount a disk and delete its image. Raises OSError."""
     if is_own(folder):
         with contextlib.suppress(netns.CommandError):
             netns.tool(["umount", "--lazy", folder])

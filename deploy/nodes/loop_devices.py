@@ -1,5 +1,6 @@
-"""Loop devices that a node's storage drivers have set up. They are the machine's and outlive the node, which a reboot
-would not let them: they would hold on to their files' space for ever, even once those are deleted.
+"""Detaches the loop devices that a node's storage drivers have set up.
+
+They belong to the host and outlive the node, so they would hold their files' disk space even after deletion.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ STATUS_BYTES: Final = 232
 
 
 def detach(folder: str) -> None:
-    """Those whose files are in `folder`, of a node on which nothing runs. One that is open goes when it is closed."""
+    """Detach the devices backed by files in a stopped node's `folder`. An open one detaches when it is closed."""
     devices = _of_other_namespaces()
     for parent, _, names in os.walk(folder) if devices else ():
         for name in names:
@@ -29,7 +30,7 @@ def detach(folder: str) -> None:
 
 
 def _of_other_namespaces() -> dict[tuple[int, int], list[str]]:
-    """By their files' device and inode: the path that the kernel names is one that only a container had."""
+    """Return the loop devices whose backing path exists only in a container, by the file's device and inode."""
     found: dict[tuple[int, int], list[str]] = {}
     for note in glob.glob("/sys/block/loop*/loop/backing_file"):
         device = "/dev/" + note.split("/")[3]

@@ -1,6 +1,6 @@
-"""What a node leaves on a machine that it was: folders that it made to mount its own on (`boot.MountPoints`).
+"""Removes the mount points that a node created on the host (`boot.MountPoints`).
 
-`argosy.deploy.lifecycle.cleanup` calls it when nothing of the node runs any more.
+`argosy.deploy.lifecycle.cleanup` calls it once the node has stopped.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from argosy.deploy.spec.layout import Layout
 
 
 def remove(layout: Layout) -> None:
-    """Those that are empty. Another node on the machine inherits them: the kernel would take its mounts away."""
+    """Remove the empty mount points, or hand them to another node on the host, which would lose its mounts."""
     made = [path for note in _notes(layout) for path in _read(note)]
     others = [note for name in cluster.clusters() if name != layout.name for note in _notes(Layout(name))]
     if others:

@@ -1,8 +1,8 @@
-"""A node: its folders, what it boots with, and how it starts and ends.
+"""Prepares a node's directories and boot specification, and starts it.
 
-`start` leaves a process that is PID 1 of the node's own namespaces (`argosy.deploy.nodes.boot`, then
-`argosy.node_agent.init`); killing that process is a node crash. The supervisor calls it;
-`argosy.deploy.lifecycle.cleanup` removes what a node leaves.
+`start` leaves a process that is PID 1 of the node's namespaces (`argosy.deploy.nodes.boot`, then
+`argosy.node_agent.init`). Killing it crashes the node. The supervisor calls this module, and
+`argosy.deploy.lifecycle.cleanup` removes what a node leaves behind.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from argosy.pod_network import other_cni
 BOOT: Final = str(Path(__file__).with_name("boot.py"))
 PKI_IN_NODE: Final = "/etc/kubernetes/pki"
 MANIFESTS_IN_NODE: Final = "/etc/kubernetes/manifests"
-"""A folder of the node's own: what the machine has there is another kubelet's, and every node would run it."""
+"""The static pod directory. It is private to each node, as the host's belongs to another kubelet."""
 OWN_PKI: Final = "/var/lib/kubelet/pki"
 LOGS_IN_NODE: Final = "/var/log/argosy"
 NETWORK_PROBLEM_FILE: Final = ("--network-problem-file", "/run/argosy/network-problem")
@@ -47,30 +47,30 @@ SERVICES_FILE: Final = "/etc/argosy/services.json"
 SANDBOX_CHECK_FILE: Final = "/run/argosy/sandbox-check.json"
 BOOT_TIMEOUT_S: Final = 20.0
 CONTROLLED: Final = ("agent", "proxy")
-"""Services whose clock faults can set off."""
+"""The services whose clocks can be skewed by faults."""
 SHARED_DISK: Final = ("--eviction-hard", "memory.available<100Mi", "--image-gc-high-threshold", "100")
-"""Nodes on one machine share its disk with everything else there: how full it is says nothing of them."""
+"""Kubelet flags that ignore disk usage, for nodes that share the host's disk."""
 CGROUP_ROOT: Final = "/"
-"""The root of the cgroup namespace: the node's own group."""
+"""The root of the node's cgroup namespace, which is the node's own cgroup."""
 
 _PSEUDO_ROOTS: Final = ("/proc", "/sys", "/dev", "/run", "/tmp", "/var")  # noqa: S108
 _DISK_KINDS: Final = ("ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "overlay", "erofs", "squashfs")
 
 
 class BootError(UserError):
-    """A node did not come up; the message says at which step."""
+    """A node failed to boot. The message says at which step."""
 
 
 @dataclass(frozen=True)
 class Mounts:
-    """What of the host a node's root must show besides its root file system."""
+    """The host mounts that a node needs in addition to the root file system."""
 
     disks: list[str] = field(default_factory=list)
     binds: list[tuple[str, str, bool]] = field(default_factory=list)
 
 
 def other_disks(mountinfo: str) -> list[str]:
-    """Mount points of other disks below `/`, parents first, from the text of /proc/self/mountinfo."""
+    """Return the mount points of disks other than `/`, parents first, given the text of /proc/self/mountinfo."""
     found = []
     for line in mountinfo.splitlines():
         left, _, right = line.partition(" - ")
@@ -81,24 +81,24 @@ def other_disks(mountinfo: str) -> list[str]:
 
 
 def needed_programs() -> list[str]:
-    """Folders that Python and this project run from, where the node's own /var, /tmp and /run would hide them."""
+    """Return the directories of Python and Argosy that the node's own /var, /tmp or /run would hide."""
     wanted = {PACKAGES, sys.prefix, sys.base_prefix, os.path.dirname(os.path.realpath(sys.executable))}
     spec = importlib.util.find_spec("uvloop")
     if spec is not None and spec.origin:
-        # An environment may hold links to packages that are elsewhere.
+        # A virtual environment may hold symlinks to packages elsewhere.
         wanted.add(os.path.dirname(os.path.dirname(os.path.realpath(spec.origin))))
     return sorted(path for path in wanted if _masked(path))
 
 
 def compile_packages(root: str = PACKAGES) -> None:
-    """Bytecode of what runs inside nodes, written once on the host.
+    """Compile the code that runs inside nodes to bytecode, once, on the host.
 
-    No process outside of a node loads the node agent, and what a node writes is its own: without this, each would
-    compile it for itself, half a second of processor time. A folder that cannot be written is fine.
+    Only nodes import the kubelet, and their writes are private, so each would otherwise spend half a second of CPU
+    time compiling it. An unwritable directory is ignored.
     """
     import compileall
 
-    for package in ("argosy", "argosy/node_agent"):  # a link in a checkout, which is not followed
+    for package in ("argosy", "argosy/node_agent"):  # a symlink in a checkout, which is not followed
         compileall.compile_dir(f"{root}/{package}", quiet=2)
 
 
@@ -108,19 +108,19 @@ def _masked(path: str) -> bool:
 
 @dataclass(frozen=True)
 class Credentials:
-    """Where a node's processes find who they are: paths in the node without `.crt` and `.key`."""
+    """The paths of a node's certificates and keys inside the node, without `.crt` and `.key`."""
 
     agent: str
     proxy: str
     server: str
     renewed_by_node: bool
-    """Requested from the cluster by the node itself, and anew before they end."""
+    """Whether the node itself requests them from the cluster and renews them."""
 
 
 LAID_OUT: Final = Credentials(f"{PKI_IN_NODE}/agent", f"{PKI_IN_NODE}/proxy", f"{PKI_IN_NODE}/server", False)
-"""By `argosy.deploy.lifecycle.credentials.certificates`, on the machine that has the cluster's authority."""
+"""The credentials that `argosy.deploy.lifecycle.credentials.certificates` issues on the machine with the CA."""
 JOINED: Final = Credentials(f"{OWN_PKI}/agent", f"{OWN_PKI}/agent", f"{OWN_PKI}/server", True)
-"""On a machine that joined: its keys never leave it, and it has no other identity than the node's."""
+"""The credentials on a joined machine. Its keys never leave it, and its only identity is the node's."""
 
 
 def credentials(config: ClusterConfig) -> Credentials:
@@ -128,7 +128,7 @@ def credentials(config: ClusterConfig) -> Credentials:
 
 
 def _agent_flags(config: ClusterConfig, node: NodeConfig, place: NodePlace, secrets: Credentials) -> list[str]:
-    # The others are given to its Node by the administrator (`argosy.deploy.lifecycle.bring_up`).
+    # `argosy.deploy.lifecycle.bring_up` sets the restricted labels as the administrator.
     labels = [label for label in node.labels if checks.is_self_given(label)]
     return [
         *(
@@ -164,7 +164,7 @@ def _agent_flags(config: ClusterConfig, node: NodeConfig, place: NodePlace, secr
 
 
 def services(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bin: str) -> dict[str, Any]:
-    """What the node's PID 1 runs, as `argosy.node_agent.init` reads it."""
+    """Return the services for the node's PID 1 to run, in the format of `argosy.node_agent.init`."""
     place, secrets = topology.nodes[node.name], credentials(config)
     api = ["--api-servers", ",".join(topology.servers), "--ca", f"{PKI_IN_NODE}/ca.crt"]
 
@@ -220,7 +220,7 @@ def services(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bi
 
 
 def files(config: ClusterConfig, topology: Topology, node: NodeConfig) -> dict[str, str]:
-    """Files written into the node's root at boot."""
+    """Return the files to write into the node's root at boot, by path."""
     cni_bin = containerd.cni_bin_folder()
     here = topology.nodes[node.name]
     resolver = [f"nameserver {server}" for server in here.nameservers]
@@ -237,7 +237,7 @@ def files(config: ClusterConfig, topology: Topology, node: NodeConfig) -> dict[s
 def boot_spec(
     layout: Layout, config: ClusterConfig, topology: Topology, node: NodeConfig, cgroup_folders: list[str]
 ) -> dict[str, Any]:
-    """What `deploy/nodes/boot.py` reads."""
+    """Return the specification from which `deploy/nodes/boot.py` boots the node."""
     found = cgroups.hierarchies()
     with open("/proc/self/mountinfo", encoding="utf-8") as file:
         disks = other_disks(file.read())
@@ -274,19 +274,21 @@ def boot_spec(
 
 
 def keep_back(layout: Layout, name: str) -> None:
-    """When this node boots, only its containerd starts: who asks an API server that is not there yet pauses longer
-    each time, and would be late when it comes."""
+    """Hold back the node's kubelet and proxy, so that only containerd starts at boot.
+
+    Clients that start before the API server would back off, and so be late once it is up.
+    """
     with contextlib.suppress(FileNotFoundError):
         os.unlink(layout.go_ahead_file(name))
 
 
 def let_go(layout: Layout, name: str) -> None:
-    """Its agent and proxy may start, now and at each boot. Raises OSError."""
+    """Allow the node's kubelet and proxy to start, now and at each boot. Raises OSError."""
     write_private(layout.go_ahead_file(name), "")
 
 
 def boot(spec_file: str, log: int) -> str:
-    """Run `deploy/nodes/boot.py`, its errors to the file descriptor `log`; what it prints. Raises BootError."""
+    """Run `deploy/nodes/boot.py` with stderr on the descriptor `log`, and return its output. Raises BootError."""
     limit_s = time_limits.step_s(BOOT_TIMEOUT_S)
     try:
         done = subprocess.run(
@@ -311,7 +313,7 @@ def start(
     node: NodeConfig,
     boot: Callable[[str, int], str] = boot,
 ) -> int:
-    """Boot a node; gives the host's pid of its PID 1. Its network and certificates exist. Raises BootError."""
+    """Boot a node whose network and certificates exist, and return its PID 1's host PID. Raises BootError."""
     folder = layout.node(node.name)
     os.makedirs(f"{layout.logs}/{node.name}", mode=0o755, exist_ok=True)
     os.makedirs(f"{folder}/manifests", mode=0o700, exist_ok=True)
@@ -332,7 +334,7 @@ def start(
         raise BootError(f"{node.name}: disk, control group or fault controls: {error}") from None
     spec_file = f"{folder}/boot.json"
     spec = json.dumps(boot_spec(layout, config, topology, node, folders), indent=1)
-    write_private(spec_file, spec)  # registries' passwords are in it
+    write_private(spec_file, spec)  # it holds registry passwords
     with open(layout.log(node.name), "ab") as log:
         printed = boot(spec_file, log.fileno())
     if not printed:

@@ -1,4 +1,4 @@
-"""What a node's PID 1 keeps running, as seen from the host."""
+"""Reads the state of the services inside a node from the host."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from argosy.base.places import NODE_STATUS_FILE
 
 
 def services(root: str) -> list[dict[str, Any]]:
-    """What a node's PID 1 says of its services; `root` is the node's root as the host sees it."""
+    """Return the service statuses that a node's PID 1 reports. `root` is the node's root as seen from the host."""
     try:
         with open(root + NODE_STATUS_FILE, encoding="utf-8") as file:
             found: list[dict[str, Any]] = json.load(file)["services"]
@@ -20,7 +20,7 @@ def services(root: str) -> list[dict[str, Any]]:
 
 
 def host_pids(init_pid: int) -> dict[int, int]:
-    """Pids inside a node to pids on the host, of PID 1's children."""
+    """Map the in-node PIDs of the children of a node's PID 1 to their host PIDs."""
     result = {}
     with contextlib.suppress(OSError), open(f"/proc/{init_pid}/task/{init_pid}/children", encoding="ascii") as file:
         for child in file.read().split():

@@ -1,1 +1,1 @@
-"""What a cluster is to be, as data: its configuration, where its parts are, their command lines."""
+"""A cluster's desired state as data: its configuration, its topology and its processes' command lines."""

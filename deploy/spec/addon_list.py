@@ -1,7 +1,7 @@
-"""What a cluster can be given while it runs, and what it has of each: a line a piece. Pure.
+"""Declares the add-ons that can be enabled on a running cluster, and what each consists of.
 
-`argosy.deploy.lifecycle.addons` adds and removes them. An add-on is a part of the cluster's configuration, so
-whatever keeps that, such as a backup, keeps the add-ons.
+`argosy.deploy.lifecycle.addons` adds and removes them. They are part of the cluster's configuration, so backups
+include them.
 """
 
 from __future__ import annotations
@@ -23,17 +23,17 @@ Reference = tuple[str, str, str, str, str]
 
 
 class Switch(Protocol):
-    """What of the configuration says that an add-on is there."""
+    """The part of the configuration that enables an add-on."""
 
     def is_on(self, config: ClusterConfig) -> bool: ...
 
     def turned(self, config: ClusterConfig, *, on: bool) -> ClusterConfig:
-        """The same configuration with it, or without."""
+        """Return a copy of the configuration with the add-on enabled or disabled."""
 
 
 @dataclass(frozen=True)
 class Setting:
-    """A field of the configuration."""
+    """A switch that is a field of ClusterConfig."""
 
     name: str
     on: int = True
@@ -49,7 +49,7 @@ class Setting:
 
 @dataclass(frozen=True)
 class ProcessFlag:
-    """A flag of one kind of process, which is started again with others."""
+    """A switch that is a flag of one kind of process, which restarts when it changes."""
 
     process: str
     flag: str
@@ -71,7 +71,7 @@ class ProcessFlag:
         return self.flag, self.flag.replace("--", "--no-", 1)
 
     def _given(self, config: ClusterConfig) -> dict[str, list[str]]:
-        """For all processes of the kind, and for single ones."""
+        """Return the extra flags for this kind of process and for its individual instances."""
         return {name: flags for name, flags in config.flags.items() if name.partition("-")[0] == self.process}
 
 
@@ -81,20 +81,20 @@ class Addon:
     does: str
     switch: Switch
     needs_lan: bool = False
-    """It is for clusters of `argosy up` only."""
+    """Whether it works only in clusters of `argosy up`."""
     program: str = ""
-    """Of this machine, which it runs."""
+    """The host program that it requires, if any."""
     port: int = 0
-    """Of each control-plane group, where it answers once it works."""
+    """The port on which it listens in each control-plane group once it is ready."""
     objects: tuple[Reference, ...] = ()
-    """What it has in the cluster, which goes with it."""
+    """The API objects that are deleted with it."""
     kinds: tuple[str, ...] = ()
-    """CustomResourceDefinitions: each goes with it, unless somebody has objects of that kind."""
+    """The CRDs that are deleted with it, unless objects of that kind exist."""
     finalizers: tuple[str, ...] = ()
-    """Which its objects have, and nobody would take away after it."""
+    """The finalizers that it sets, which nothing would remove once it is gone."""
 
     def is_added(self, config: ClusterConfig) -> bool:
-        """Add-ons run beside a control plane of several processes; other clusters have none, not even the usual."""
+        """Return whether the add-on is enabled. Without a full control plane here, not even the defaults are."""
         return config.has_control_plane and not config.api_only and self.switch.is_on(config)
 
 
@@ -191,11 +191,11 @@ ALIASES: Final = {
     "volumesnapshots": "snapshots",
     "snapshot-controller": "snapshots",
 }
-"""As minikube, the flags of `argosy up` and charts call them."""
+"""Alternative names used by minikube, the flags of `argosy up` and Helm charts."""
 
 
 def named(names: Iterable[str]) -> Sequence[Addon]:
-    """Each once, in any letter case. Raises ValueError naming those that there are."""
+    """Look up add-ons, ignoring case and duplicates. Raises ValueError, listing the valid names."""
     known = {item.name: item for item in ALL}
     found = {}
     for name in names:
@@ -207,11 +207,11 @@ def named(names: Iterable[str]) -> Sequence[Addon]:
 
 
 def of_flag(process: str, flag: str) -> Addon | None:
-    """The one that a flag of `argosy up --flag` switches."""
+    """Return the add-on that a flag of `argosy up --flag` enables, if any."""
     return next((item for item in ALL if item.switch == ProcessFlag(process, flag)), None)
 
 
 def other_flags(flags: dict[str, list[str]]) -> dict[str, list[str]]:
-    """Those that are no add-on's, of processes that have such."""
+    """Return the flags that do not belong to an add-on, omitting processes that have none left."""
     found = {process: [one for one in given if of_flag(process, one) is None] for process, given in flags.items()}
     return {process: given for process, given in found.items() if given}

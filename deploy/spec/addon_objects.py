@@ -1,7 +1,6 @@
-"""Objects that make a process of the control plane known to the cluster: a Service without pods, and its endpoints.
-Pure.
+"""Builds the API objects that expose control-plane processes to the cluster, such as Services and EndpointSlices.
 
-The processes run beside the API servers; no pod serves them, so the Services have no selector.
+These processes run next to the API servers and not in pods, so their Services have no selector.
 """
 
 from __future__ import annotations
@@ -26,13 +25,14 @@ Resource = tuple[str, str, str, JsonObject]
 """(group, version, plural, object)"""
 NAMESPACE: Final = "kube-system"
 METRICS_SERVICE: Final = "argosy-metrics"
-"""The API servers look for it (`control_plane.apiserver.aggregation.stand_ins`). Its own name leaves the usual one to
-those who install metrics-server."""
+"""The Service that the API servers look for (`control_plane.apiserver.aggregation.stand_ins`). Its name leaves the
+usual one free for users who install metrics-server.
+"""
 METRICS_HOST: Final = "metrics-server.kube-system.svc"
-"""In its certificate."""
+"""The host name in the metrics server's certificate."""
 METRICS_PORT: Final = 4443
 WEBHOOK_PORT: Final = 8944
-"""Of the vertical autoscaler's admission webhook."""
+"""The port of the vertical pod autoscaler's admission webhook."""
 _OLDER_APIS: Final = (
     "v1beta1.metrics.k8s.io", "v1beta2.custom.metrics.k8s.io", "v1beta1.custom.metrics.k8s.io",
     "v1beta1.external.metrics.k8s.io",
@@ -44,18 +44,18 @@ OLDER_METRICS: Final = (
 )
 """(group, version, plural, name, namespace) of what earlier releases made for the metrics server."""
 OWN_MANAGERS: Final = "argosy-"
-"""What the names of Argosy's processes begin with, where objects say who wrote them."""
+"""The prefix of the field manager names of Argosy's processes."""
 UNOWNED: Final = {"f:metadata", "f:status"}
 
 
 def is_own(obj: JsonObject) -> bool:
-    """Whether nobody but Argosy has written what it says; charts put theirs in the place of ours."""
+    """Return whether only Argosy has written the object's content. A Helm chart may have replaced it."""
     written = [entry for entry in meta.metadata(obj).get("managedFields") or () if entry["fieldsV1"].keys() - UNOWNED]
     return all(str(entry.get("manager")).startswith(OWN_MANAGERS) for entry in written)
 
 
 def is_older_metrics(obj: JsonObject, authority: str) -> bool:
-    """Whether one of these is as it was made, and not what somebody installed in its place."""
+    """Return whether an object in OLDER_METRICS is Argosy's own, and not a user's replacement."""
     spec = obj.get("spec") or {}
     if obj["kind"] == "APIService":
         return bool(spec.get("caBundle") == base64.b64encode(authority.encode()).decode())
@@ -63,8 +63,8 @@ def is_older_metrics(obj: JsonObject, authority: str) -> bool:
 
 
 def ingress_class() -> Resource:
-    """The class whose Ingresses `control_plane.ingress` serves; what asks for no class gets it."""
-    from argosy.kinds.networking.ingress import DEFAULT_CLASS  # with it comes every kind, which no command needs
+    """Return the default IngressClass, which `control_plane.ingress` serves."""
+    from argosy.kinds.networking.ingress import DEFAULT_CLASS  # imports every kind, which slows the CLI
 
     metadata = {"name": "nginx", "annotations": {DEFAULT_CLASS: "true"}}
     obj = {"kind": "IngressClass", "metadata": metadata, "spec": {"controller": "argosy.dev/ingress-nginx"}}
@@ -72,7 +72,7 @@ def ingress_class() -> Resource:
 
 
 def gateway_class() -> Resource:
-    """The class whose Gateways `control_plane.ingress` serves."""
+    """Return the GatewayClass that `control_plane.ingress` serves."""
     obj = {
         "kind": "GatewayClass",
         "metadata": {"name": gateway.CLASS},
@@ -82,9 +82,9 @@ def gateway_class() -> Resource:
 
 
 def ingress_addresses(listening: Sequence[str], dialling: Sequence[str], family_at: int = 0) -> Resource:
-    """Where the ingress is, for network policies; it has no Service, as Ingresses say where it answers.
+    """Return the EndpointSlice by which network policies find the ingress, which has no Service.
 
-    A slice holds one IP family: `family_at` is 1 for the cluster's second.
+    A slice holds one IP family. `family_at` is 1 for the cluster's second.
     """
     metadata: JsonObject = {
         "name": INGRESS_SLICES[family_at],
@@ -100,7 +100,7 @@ def ingress_addresses(listening: Sequence[str], dialling: Sequence[str], family_
 
 
 def service(name: str, addresses: Sequence[str], port: int, target_port: int) -> list[Resource]:
-    """A Service and where it is served: `addresses` are those of the control plane's groups."""
+    """Return a Service and its EndpointSlice, given the addresses of the control-plane groups."""
     ports = [{"name": "https", "port": target_port, "protocol": "TCP"}]
     labels = {"k8s-app": name}
     return [
@@ -135,5 +135,5 @@ def service(name: str, addresses: Sequence[str], port: int, target_port: int) ->
 
 
 def metrics(addresses: Sequence[str]) -> list[Resource]:
-    """Where the metrics server is."""
+    """Return the metrics server's Service and EndpointSlice."""
     return service(METRICS_SERVICE, addresses, 443, METRICS_PORT)

@@ -1,7 +1,7 @@
-"""What a cluster is to be: the configuration that `argosy up` writes and the supervisor keeps true.
+"""A cluster's configuration: the desired state that `argosy up` writes and the supervisor reconciles.
 
-It is a file in the cluster's state folder, so that a new supervisor, after a crash or a reboot, starts the same
-cluster, and `argosy up` without flags means the one that is there.
+It is saved in the cluster's state directory, so that a new supervisor starts the same cluster after a crash or
+reboot, and `argosy up` without flags reuses it.
 """
 
 from __future__ import annotations
@@ -33,12 +33,12 @@ from argosy.files import atomic_file
 LOOPBACK: Final = "127.0.0.1"
 YEAR_S: Final = 365 * 86400.0
 MAX_NODE_NAME: Final = 52
-"""Its certificate is for `system:node:NAME`, and a common name has 64 characters at most."""
+"""The longest node name that fits `system:node:NAME` into a certificate's 64-character common name."""
 _TAKEN_NAME: Final = re.compile(
     r"(etcd|cp|apiserver|controllers|scheduler|metrics|autoscaler|ingress|dns)-\d+|lan|uplink|hollow-nodes|.*-relay"
     r"|local-registry|failover-1"
 )
-"""Of other parts of a cluster, which `argosy status` shows beside its nodes."""
+"""Matches the names of other components, which share the output of `argosy status` with the nodes."""
 CNIS: Final = ("auto", "vxlan", "none")
 PROXY_MODES: Final = ("iptables", "nftables", "none")
 GATEWAY_FLAG: Final = "--gateway-api"
@@ -46,11 +46,11 @@ SNAPSHOTS_FLAG: Final = "--volume-snapshots"
 
 
 class ConfigError(UserError):
-    """A configuration that cannot be; the message says why."""
+    """The configuration is invalid, missing or unreadable. The message says why."""
 
 
 def check_node_name(name: str) -> str:
-    """Raises ValueError."""
+    """Validate a node name. Raises ValueError if it is malformed or reserved."""
     if len(name) > MAX_NODE_NAME or not HOST_NAME.fullmatch(name):
         raise ValueError(
             f"{name!r}: a host name of 1 to {MAX_NODE_NAME} lower-case letters, digits, dashes and dots is wanted"
@@ -62,7 +62,7 @@ def check_node_name(name: str) -> str:
 
 @dataclass(frozen=True)
 class Mount:
-    """A file or folder of this machine that a node has at `target`."""
+    """A host file or directory that is mounted into a node at `target`."""
 
     source: str
     target: str
@@ -71,42 +71,42 @@ class Mount:
 
 @dataclass(frozen=True)
 class NodeConfig:
-    """One node: its number gives its address and stays its own while the node exists."""
+    """One node. Its number determines its address and never changes."""
 
     name: str
     number: int
     cpus: float
     memory_bytes: int
     disk_bytes: int = 0
-    """Of a file system of its own; 0: its data is in a folder of the machine's disk."""
+    """The size of the node's own file system, or 0 to use a directory on the host's disk."""
     crashed: bool = False
-    """Taken down by `argosy node crash`: not started until `argosy node start`."""
+    """Whether `argosy node crash` has taken it down. It stays down until `argosy node start`."""
     group: str = ""
-    """Of nodes that come and go by need, the group that it is one of."""
+    """The autoscaled node group that it belongs to, if any."""
     labels: tuple[str, ...] = ()
-    """Further ones of its Node: KEY=VALUE."""
+    """Extra labels for its Node, as KEY=VALUE."""
     taints: tuple[str, ...] = ()
-    """That its Node registers with: KEY=VALUE:EFFECT."""
+    """The taints that its Node registers with, as KEY=VALUE:EFFECT."""
     mounts: tuple[Mount, ...] = ()
     flags: tuple[str, ...] = ()
-    """Further ones of its agent."""
+    """Extra flags for its kubelet."""
     leaving: bool = False
-    """It is being removed: stopped, and forgotten once nothing is left of it."""
+    """Whether it is being removed. It stays in the configuration until cleanup is complete."""
 
     @property
     def is_wanted(self) -> bool:
-        """Whether it is to run."""
+        """Whether the node should be running."""
         return not self.crashed and not self.leaving
 
     @property
     def provider_id(self) -> str:
-        """Of a node of a group: upstream's cluster autoscaler knows its machine by nothing else."""
+        """The provider ID of a node in a group, by which upstream's cluster autoscaler identifies it."""
         return f"argosy:///{self.name}" if self.group else ""
 
 
 @dataclass(frozen=True)
 class NodeGroupConfig:
-    """Nodes that the autoscaler starts and removes, all alike."""
+    """A group of identical nodes that the autoscaler adds and removes."""
 
     name: str
     min_size: int
@@ -119,28 +119,28 @@ class NodeGroupConfig:
 
 @dataclass(frozen=True)
 class StoreConfig:
-    """One member of the store."""
+    """One etcd member."""
 
     number: int
     cluster: tuple[int, ...]
-    """The numbers of the members that there were when it was first started, and its own."""
+    """The numbers of the members at its first start, including its own."""
     joins: bool = False
-    """It was added to a store that was there."""
+    """Whether it was added to an existing etcd cluster."""
     serves: bool = True
-    """API servers use it: not yet, or not any more, while it comes or goes."""
+    """Whether API servers use it. False while it joins or leaves."""
     leaving: bool = False
-    """It is being removed."""
+    """Whether it is being removed."""
 
 
 @dataclass(frozen=True)
 class Endpoint:
-    """The one address of a cluster that has, or may get, control planes on several machines."""
+    """The shared API address of a cluster that can have control planes on several machines."""
 
     host: str
     port: int
-    """REST; gRPC is on the next."""
+    """The REST port. gRPC uses the next port."""
     is_virtual: bool = False
-    """The control planes hold it in turn; otherwise it is a load balancer or a name of the user's."""
+    """Whether it is a virtual IP that moves between control planes, not the user's load balancer or DNS name."""
 
     def __str__(self) -> str:
         return host_port(self.host, self.port)
@@ -148,83 +148,85 @@ class Endpoint:
 
 @dataclass(frozen=True)
 class ClusterConfig:
-    """What of a cluster is on this machine: all of it (`argosy up`), its control plane (`argosy server`) or a node
-    (`argosy join`)."""
+    """The part of a cluster that runs on this machine.
+
+    That is all of it (`argosy up`), its control plane (`argosy server`) or a node (`argosy join`).
+    """
 
     name: str
     stores: int = 3
     store_members: tuple[StoreConfig, ...] = ()
-    """The store's, once they were changed; empty: as many as `stores` says, all from the beginning."""
+    """The etcd members once membership has changed. Empty means `stores` founding members."""
     apiservers: int = 1
     api_only: bool = False
-    """One process that needs no root is all there is; `address` is loopback."""
+    """Whether the cluster is a single process that needs no root. `address` is then loopback."""
     in_memory: bool = False
-    """Of such a one: its store keeps nothing on disk."""
+    """Whether an API-only cluster keeps its data only in memory."""
     nodes: tuple[NodeConfig, ...] = ()
     node_groups: tuple[NodeGroupConfig, ...] = ()
     hollow_nodes: int = 0
-    """Nodes that only pretend to run their pods, all in one process."""
+    """The number of nodes that only simulate running pods, all in one process."""
     store_disk_bytes: int = 0
-    """Of each store member's own file system; 0: a folder of the machine's disk."""
+    """The size of each etcd member's own file system, or 0 to use a directory on the host's disk."""
     port: int = 6443
-    """REST on 127.0.0.1 of the host."""
+    """The host port of the REST API."""
     proxy_mode: str = "iptables"
     cni: str = "auto"
-    """Pods' network. `auto`: routes, and a tunnel between segments; `vxlan`: a tunnel always; `none`: another's."""
+    """The pod network. `auto` routes, and tunnels between segments; `vxlan` always tunnels; `none` is the user's."""
     segments: int = 1
-    """Of the LAN; nodes are put into them in turn."""
+    """The number of subnets on the LAN, to which nodes are assigned round-robin."""
     uplink: bool = False
     ingress: bool = False
-    """An ingress controller with its nginx beside each API server."""
+    """Whether an ingress controller and its nginx run next to each API server."""
     ingress_port: int = 0
-    """HTTP of the ingress on 127.0.0.1 of the host; 0: not there."""
+    """The ingress's HTTP port on the host's 127.0.0.1, or 0 for none."""
     metrics: bool = True
-    """A metrics server beside each API server."""
+    """Whether a metrics server runs next to each API server."""
     load_balancer: bool = True
-    """Services of type LoadBalancer are served by the controllers here, not by a cloud's."""
+    """Whether Argosy's controllers, rather than a cloud provider's, serve LoadBalancer Services."""
     local_registry_port: int = 0
-    """Of the cluster's own registry on 127.0.0.1 of the host; 0: it has none."""
+    """The local registry's port on the host's 127.0.0.1, or 0 for no registry."""
     port_mappings: tuple[PortMapping, ...] = ()
-    """Ports of the host that lead to ports of nodes."""
+    """The host ports that are forwarded to nodes."""
     etcd_servers: tuple[str, ...] = ()
-    """URLs of an external store; then `stores` is 0."""
+    """The URLs of an external etcd. If set, `stores` is 0."""
     etcd_identity: bool = False
-    """The external store asks for a client's certificate."""
+    """Whether the external etcd requires a client certificate."""
     registries: tuple[str, ...] = ()
-    """`HOST=URL`: where images of HOST come from."""
+    """Registry overrides as `HOST=URL`: images of HOST are pulled from URL."""
     api_servers: tuple[str, ...] = ()
-    """gRPC addresses of a control plane elsewhere; then there is none here, `stores` and `apiservers` are 0."""
+    """The gRPC addresses of a remote control plane. If set, `stores` and `apiservers` are 0."""
     lan: str = LAN_CIDR
-    """Where the parts are, unless `address` is given; an own range for each cluster."""
+    """The CIDR of the cluster's private LAN, unique per cluster. Used unless `address` is set."""
     address: str = ""
-    """This machine's address, where the parts are in its own network; empty: on a LAN of their own."""
+    """This machine's address if the components use the host's network, or empty for a private LAN."""
     second_address: str = ""
-    """With two IP families, this machine's address in the second; `address` is in the first."""
+    """This machine's address in the second IP family of a dual-stack cluster."""
     endpoint: Endpoint | None = None
-    """With it this control plane is one of several: of the store it has one member, in the machine's network."""
+    """If set, this is one of several control planes, and runs one etcd member on the host's network."""
     store_peers: tuple[str, ...] = ()
-    """Of a control plane that joined: NAME=HOST:PORT of the store's members that it found."""
+    """For a control plane that joined, the etcd members that it found, as NAME=HOST:PORT."""
     cluster_cidr: str = CLUSTER_CIDR
-    """Addresses of pods: one range for each IP family, with a comma between two."""
+    """The pod CIDRs, one per IP family, separated by a comma."""
     cluster_dns: str = DNS_SERVICE_IP
     """The DNS service's address."""
     cluster_domain: str = CLUSTER_DOMAIN
     service_cidr: str = SERVICE_CIDR
-    """Addresses of Services, written the same way; `cluster_dns` is in the first range."""
+    """The Service CIDRs, one per IP family, separated by a comma. `cluster_dns` is in the first."""
     listen_address: str = LOOPBACK
-    """Of this machine, where the API listens."""
+    """The host address on which the API listens."""
     api_names: tuple[str, ...] = ()
-    """Further names and addresses that the API server is called by."""
+    """Extra names and addresses for the API server's certificate."""
     dns_search: tuple[str, ...] = ()
-    """Domains in which nodes look names up."""
+    """The nodes' DNS search domains."""
     containerd: tuple[str, ...] = ()
     """Patches of the nodes' containerd configuration, in TOML."""
     kubelet: tuple[str, ...] = ()
-    """Flags of every node's agent, made of a KubeletConfiguration; a node's own win over them."""
+    """Flags for every kubelet, derived from a KubeletConfiguration. A node's own flags override them."""
     manifests: tuple[str, ...] = ()
-    """Files and folders whose objects are applied at each start."""
+    """The files and directories of manifests that are applied at each start."""
     certificate_life_s: float = YEAR_S
-    """Of those that are made here; the authorities live longer. Tests have short ones."""
+    """The lifetime of the certificates issued here, which tests shorten. The CAs last longer."""
     flags: dict[str, list[str]] = field(default_factory=dict)
     """Further flags by process kind (`apiserver`, `controllers`, …) or by one process's name (`etcd-1`)."""
 
@@ -238,12 +240,12 @@ class ClusterConfig:
 
     @property
     def families(self) -> tuple[Family, ...]:
-        """The primary one comes first: that of the first range of Services."""
+        """The cluster's IP families. The primary one, that of the first Service CIDR, comes first."""
         return tuple(map(family_of, self.service_ranges))
 
     @property
     def addresses(self) -> tuple[str, ...]:
-        """Of this machine, one for each family; none on a LAN of its own."""
+        """This machine's addresses, one per IP family. Empty on a private LAN."""
         return tuple(filter(None, (self.address, self.second_address)))
 
     @property
@@ -273,17 +275,17 @@ class ClusterConfig:
 
     @property
     def has_own_cni(self) -> bool:
-        """Whether pods' addresses, routes and network policies are Argosy's."""
+        """Whether Argosy provides pod addresses, routes and network policies."""
         return self.cni != "none"
 
     @property
     def has_proxy(self) -> bool:
-        """Whether nodes run that process, for Services or for pods' network."""
+        """Whether nodes run the proxy process, for Services or for the pod network."""
         return self.has_own_cni or self.proxy_mode != "none"
 
     @property
     def is_on_lan(self) -> bool:
-        """Whether everything is in namespaces of its own, rather than in this machine's network."""
+        """Whether the components run on a private LAN of namespaces, rather than on the host's network."""
         return not self.address
 
     @property
@@ -297,12 +299,12 @@ class ClusterConfig:
         return self.store_members or tuple(StoreConfig(number, founders) for number in founders)
 
     def with_stores(self, members: Iterable[StoreConfig]) -> ClusterConfig:
-        """The same with these store members."""
+        """Return a copy with these etcd members."""
         found = tuple(sorted(members, key=lambda item: item.number))
         return replace(self, stores=len(found), store_members=found)
 
     def node(self, name: str) -> NodeConfig:
-        """Raises ConfigError when there is no such node."""
+        """Look up a node by name. Raises ConfigError if there is no such node."""
         for node in self.nodes:
             if node.name == name:
                 return node
@@ -310,11 +312,11 @@ class ClusterConfig:
         raise ConfigError(f"cluster {self.name!r} has no node {name!r}; its nodes: {names}")
 
     def agent_flags(self, node: NodeConfig) -> list[str]:
-        """What users have said of a node's agent; a later flag wins."""
+        """Return the user's flags for a node's kubelet. Later flags win."""
         return [*self.kubelet, *node.flags, *self.flags.get("agent", ())]
 
     def with_node(self, node: NodeConfig) -> ClusterConfig:
-        """The same with `node` added or in the place of the one with its name."""
+        """Return a copy with `node` added, replacing any node of the same name."""
         if any(other.name == node.name for other in self.nodes):
             return replace(self, nodes=tuple(node if other.name == node.name else other for other in self.nodes))
         return replace(self, nodes=(*self.nodes, node))
@@ -324,7 +326,7 @@ class ClusterConfig:
         return replace(self, nodes=tuple(node for node in self.nodes if node.name != name))
 
     def next_node(self, name: str = "", *, cpus: float, memory_bytes: int, disk_bytes: int = 0) -> NodeConfig:
-        """A further node with the lowest free number. Raises ConfigError, ValueError."""
+        """Return a new node with the lowest free number. Raises ConfigError or ValueError for a taken or bad name."""
         numbers = {node.number for node in self.nodes}
         number = next(candidate for candidate in range(1, 255) if candidate not in numbers)
         name = check_node_name(name or f"node-{number}")
@@ -334,7 +336,7 @@ class ClusterConfig:
 
 
 def save(config: ClusterConfig, layout: Layout) -> None:
-    """Write it, whole or not at all."""
+    """Write the configuration atomically."""
     os.makedirs(layout.state, mode=0o700, exist_ok=True)
     written = asdict(config)
     later = (("store_members", ()), ("certificate_life_s", YEAR_S), ("metrics", True), ("local_registry_port", 0))
@@ -348,14 +350,14 @@ def save(config: ClusterConfig, layout: Layout) -> None:
         ("store_peers", ()),
     ):
         if written[name] == usual:
-            del written[name]  # an older release reads the rest
+            del written[name]  # omitting defaults lets older releases read the file
     if not config.kubelet:
         del written["kubelet"]
     atomic_file.write(layout.config_file, json.dumps(written, indent=1).encode(), 0o644)
 
 
 def load(layout: Layout) -> ClusterConfig | None:
-    """What `save` wrote; None when there is none. Raises ConfigError when it cannot be read."""
+    """Return the saved configuration, or None if there is none. Raises ConfigError if it is unreadable."""
     try:
         if (marker := restore_marker.abandoned(layout)) and not marker.has_all_files:
             raise ConfigError(
@@ -376,7 +378,7 @@ def load(layout: Layout) -> ClusterConfig | None:
 
 
 def parse(written: bytes) -> ClusterConfig:
-    """Raises ValueError, TypeError, KeyError."""
+    """Decode a saved configuration. Raises ValueError, TypeError or KeyError if it is malformed."""
     read: dict[str, Any] = json.loads(written)
     read["nodes"] = tuple(_node(node) for node in read["nodes"])
     read["node_groups"] = tuple(NodeGroupConfig(**_with_tuples(group)) for group in read.get("node_groups", ()))
@@ -387,7 +389,7 @@ def parse(written: bytes) -> ClusterConfig:
 
 
 def current(layout: Layout) -> ClusterConfig:
-    """The configuration of a cluster that is there. Raises ConfigError."""
+    """Return the configuration of an existing cluster. Raises ConfigError if there is none."""
     config = load(layout)
     if config is None:
         others = [name for name in clusters() if name != layout.name]
@@ -408,7 +410,7 @@ def _with_tuples(read: dict[str, Any]) -> dict[str, Any]:
 
 
 def clusters() -> list[str]:
-    """Names of the clusters on this machine that have state or something running."""
+    """Return the names of the clusters that have a state or run directory on this machine."""
     found: set[str] = set()
     for folder in (STATE_ROOT, RUN_ROOT):
         with contextlib.suppress(FileNotFoundError):

@@ -1,8 +1,7 @@
-"""A cluster on somebody else's etcd (`argosy up --etcd-servers`): checked before anything starts, and made reachable.
+"""Validates and prepares the use of an external etcd (`argosy up --etcd-servers`).
 
-API servers run in namespaces of their own. An etcd on this machine's loopback is reached through
-`argosy.deploy.network.relay`, one on another network through the uplink. The certificates for https are copied into
-the cluster's folder.
+API servers run in their own network namespaces. They reach an etcd on the host's loopback through
+`argosy.deploy.network.relay`, and any other through the uplink. TLS files are copied into the cluster's directory.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ CONNECT_S: Final = 3.0
 
 @dataclass(frozen=True)
 class Files:
-    """PEM files for https; `certificate` and `key` only where the etcd asks for a client's."""
+    """The PEM files for https. `certificate` and `key` are needed only for client authentication."""
 
     ca: str = ""
     certificate: str = ""
@@ -32,7 +31,7 @@ class Files:
 
 
 def address(url: str) -> tuple[str, int]:
-    """Host and port of an etcd URL. Raises ConfigError."""
+    """Return the host and port of an etcd URL. Raises ConfigError if it is invalid."""
     try:
         parts = urlsplit(url)
         host, port = parts.hostname or "", parts.port or ETCD_CLIENT_PORT
@@ -44,12 +43,12 @@ def address(url: str) -> tuple[str, int]:
 
 
 def on_loopback(urls: Sequence[str]) -> list[tuple[str, int]]:
-    """Those that API servers on a LAN of their own reach through the relay."""
+    """Return the loopback addresses among the URLs, which API servers on a LAN reach through the relay."""
     return [item for item in map(address, urls) if is_loopback(item[0])]
 
 
 def check(urls: Sequence[str], files: Files, *, uplink: bool) -> None:
-    """What can be said before anything starts. Raises ConfigError, OSError for a file that cannot be read."""
+    """Check the URLs, files and reachability before startup. Raises ConfigError, or OSError for a file."""
     schemes = {urlsplit(url).scheme for url in urls}
     for url in urls:
         host, port = address(url)

@@ -1,7 +1,6 @@
-"""Where everything of a cluster is, and what it is called: folders, namespaces, addresses. Pure.
+"""Defines the paths, names, ports and addresses of everything in a cluster.
 
-One place says it, so that making, finding after a crash and removing agree. Used by everything in `deploy` and by the
-command line.
+They are defined once so that creation, crash recovery and removal agree. All of `deploy` and the CLI use them.
 """
 
 from __future__ import annotations
@@ -20,17 +19,17 @@ from argosy.base.places import LOGS_ROOT, RUN_ROOT, STATE_ROOT
 NAME_PATTERN: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?")
 HOST_NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
 MAX_CLUSTER_NAME: Final = 38
-"""With kind's `-control-plane` after it, the longest name of a node."""
+"""The longest cluster name that is still a valid node name with kind's `-control-plane` suffix."""
 
 LAN_CIDR: Final = "10.77.0.0/16"
-"""Of the first cluster on a machine; `argosy.deploy.network.ranges` gives each beside it a range of its own."""
+"""The LAN of a machine's first cluster. `argosy.deploy.network.ranges` assigns others to further clusters."""
 LAN_PREFIX_BITS: Final = 16
 GATEWAY: Final = "10.77.0.1"
 MACHINE_IP: Final = "10.77.0.2"
-"""Whom pods see when the machine itself asks them."""
+"""The source address that pods see for connections from the host."""
 CLUSTER_CIDR: Final = "10.244.0.0/16"
 WIDE_CLUSTER_CIDR: Final = "10.240.0.0/12"
-"""For more nodes than a /24 each of the other would do for."""
+"""The pod CIDR for clusters with more nodes than CLUSTER_CIDR has /24 subnets."""
 SERVICE_CIDR: Final = "10.96.0.0/16"
 CLUSTER_CIDR_IPV6: Final = "fd00:10:244::/56"
 WIDE_CLUSTER_CIDR_IPV6: Final = "fd00:10:240::/48"
@@ -38,10 +37,10 @@ SERVICE_CIDR_IPV6: Final = "fd00:10:96::/112"
 """Unique local addresses (RFC 4193), the ones that kind uses."""
 DNS_SERVICE_IP: Final = "10.96.0.10"
 LOAD_BALANCER_POOL: Final = "10.77.200.0/24"
-"""Of the LAN's addresses."""
+"""The LAN addresses for LoadBalancer Services."""
 CLUSTER_DOMAIN: Final = "cluster.local"
 UPLINK: Final = "tap0"
-"""The LAN's link to the world outside."""
+"""The LAN's device for outbound access."""
 UPLINK_DNS: Final = "10.0.2.3"
 UPLINK_DNS_IPV6: Final = "fd00::3"
 
@@ -53,36 +52,36 @@ AGENT_PORT: Final = 10250
 CONTROLLERS_PORT: Final = 10257
 EXTERNALGRPC_PORT: Final = 8086
 SCHEDULER_PORT: Final = 10259
-"""Where these two tell of themselves."""
+"""The scheduler's port for health and metrics, like CONTROLLERS_PORT for the controller manager."""
 DNS_PORT: Final = 53
 DNS_METRICS_PORT: Final = 9153
 LOCAL_REGISTRY_PORT: Final = 5001
-"""On the host, as kind's guide has it."""
+"""The local registry's host port, as in kind's guide."""
 REGISTRY_GATEWAY_PORT: Final = 10270
-"""On each node's loopback (`argosy.deploy.network.registry_gateway`)."""
+"""The port of `argosy.deploy.network.registry_gateway` on each node's loopback."""
 REGISTRY_KEY_HEADER: Final = "Argosy-Registry-Key"
 
 MAX_MEMBERS: Final = 250
-"""Stores, API servers or nodes of one cluster: the last byte of an address counts them."""
+"""The limit on each of etcd members, API servers and nodes, whose number is the last byte of their address."""
 MAX_SEGMENTS: Final = 9
-"""The nodes of the second have 10.77.8.0/24, those of the last 10.77.15.0/24."""
+"""The limit on segments. The second uses 10.77.8.0/24, and the last 10.77.15.0/24."""
 FIRST_HOLLOW_IP: Final = "10.77.16.1"
 HOLLOW_RANGE: Final = "10.77.16.0/20"
 MAX_HOLLOW_NODES: Final = 3500
-"""Each has a /24 of the wide cluster network, and the real ones have theirs."""
+"""The limit on hollow nodes. Each takes a /24 of the wide pod CIDR, which must also fit the real nodes."""
 GO_AHEAD: Final = "go-ahead"
-"""The name of `Layout.go_ahead_file`, which a node sees in another folder."""
+"""The base name of `Layout.go_ahead_file`, which a node sees in a different directory."""
 
 
 def check_name(name: str) -> str:
-    """Of a node group, or a machine that joins. Raises ValueError when it could not be part of a host name."""
+    """Validate the name of a node group or joining machine. Raises ValueError unless it fits in a host name."""
     if not NAME_PATTERN.fullmatch(name):
         raise ValueError(f"{name!r}: a name has 1 to 32 lower-case letters, digits and dashes, no dash at its ends")
     return name
 
 
 def check_cluster_name(name: str) -> str:
-    """Dots are fine, as in kind: jobs call their clusters after versions. Raises ValueError."""
+    """Validate a cluster name. As in kind, it may contain dots, for version numbers. Raises ValueError."""
     if len(name) > MAX_CLUSTER_NAME or not HOST_NAME.fullmatch(name):
         raise ValueError(
             f"{name!r}: a name has 1 to {MAX_CLUSTER_NAME} lower-case letters, digits, dashes and dots; "
@@ -92,25 +91,25 @@ def check_cluster_name(name: str) -> str:
 
 
 def on(lan: str, address: str) -> str:
-    """What `address` of the LAN 10.77.0.0/16, or a range there, is on another LAN."""
+    """Translate an address or CIDR from the default LAN, 10.77.0.0/16, to `lan`."""
     return ".".join(lan.split(".")[:2] + address.split(".")[2:])
 
 
 def lan_ipv6(lan: str) -> str:
-    """All IPv6 addresses of a LAN. They are spelled like its IPv4 ones: 10.77.0.0/16 has fd00:10:77::/48."""
+    """Return a LAN's IPv6 CIDR, which mirrors the IPv4 one: 10.77.0.0/16 has fd00:10:77::/48."""
     return str(ipaddress.IPv6Network("fd00:{}:{}::/48".format(*lan.split("."))))
 
 
 def twin(address: str, family: str) -> str:
-    """A member's address on the LAN in that family: beside 10.77.3.1 it has fd00:10:77::3:1. A /24 becomes a /120."""
+    """Return a LAN address in the given family: 10.77.3.1 becomes fd00:10:77::3:1, and a /24 becomes a /120."""
     return _twin("fd00:{}:{}::{}:{}", address, family)
 
 
 def routed_twin(address: str, family: str) -> str:
-    """The same for an address that is not on the member's link: beside 10.77.4.1 it has fd00:10:77:4::1.
+    """Return an off-link LAN address in the given family: 10.77.4.1 becomes fd00:10:77:4::1.
 
-    ARP answers for every address of a host, neighbour discovery only for those on the link. So these lie outside the
-    link's /64, and the LAN's router knows the way.
+    ARP responds for every address of a host, but neighbour discovery only for those on the link. These addresses
+    therefore lie outside the link's /64, and the LAN's router has routes to them.
     """
     return _twin("fd00:{}:{}:{}::{}", address, family)
 
@@ -132,17 +131,17 @@ def control_ip(number: int, lan: str = LAN_CIDR) -> str:
 
 
 def ingress_client_ip(number: int, lan: str = LAN_CIDR) -> str:
-    """From which the ingress of a control-plane group dials pods: network policies tell it from the API server."""
+    """Return an ingress's source address towards pods, which network policies distinguish from the API server's."""
     return on(lan, f"10.77.4.{number}")
 
 
 def gateway_range(number: int, lan: str = LAN_CIDR) -> str:
-    """The addresses at which a control-plane group serves Gateways."""
+    """Return the CIDR on which a control-plane group serves Gateways."""
     return on(lan, f"10.77.{100 + number}.0/24")
 
 
 def node_ip(number: int, lan: str = LAN_CIDR, segments: int = 1) -> str:
-    """Nodes are put into the segments in turn."""
+    """Return a node's LAN address. Nodes are assigned to segments round-robin."""
     further = (number - 1) % segments
     return on(lan, f"10.77.{7 + further if further else 3}.{number}")
 
@@ -180,47 +179,47 @@ class Layout:
 
     @property
     def config_file(self) -> str:
-        """What the cluster is to be: `argosy.deploy.spec.cluster.ClusterConfig` as JSON."""
+        """The cluster's `argosy.deploy.spec.cluster.ClusterConfig` as JSON."""
         return f"{self.state}/cluster.json"
 
     @property
     def kubeconfigs_file(self) -> str:
-        """Whose kubeconfigs have the administrator's certificate."""
+        """The list of kubeconfigs that hold the administrator's certificate."""
         return f"{self.state}/kubeconfigs.json"
 
     @property
     def planes_file(self) -> str:
-        """Where the cluster's control planes were when the store was last asked."""
+        """The list of control planes, as last reported by etcd."""
         return f"{self.state}/planes.json"
 
     @property
     def children_file(self) -> str:
-        """What runs: pid and start time of every child, for the supervisor that adopts them."""
+        """The PID and start time of every child, from which a new supervisor adopts them."""
         return f"{self.run}/children.json"
 
     @property
     def lock_file(self) -> str:
-        """Of the command that changes the cluster. It may also remove the cluster, so it is beside what goes then."""
+        """The lock for commands that change the cluster. It is outside the run directory, which they may delete."""
         return f"{os.path.dirname(self.run)}/.{self.name}.lock"
 
     @property
     def renewal_lock_file(self) -> str:
-        """Held around `lock_file` while certificates are renewed: a command waits for that, and is not refused."""
+        """The lock held around `lock_file` during certificate renewal, so that commands wait instead of failing."""
         return f"{os.path.dirname(self.run)}/.{self.name}.renewal"
 
     @property
     def supervisor_lock(self) -> str:
-        """Held by the supervisor, with its pid."""
+        """The lock that the supervisor holds, which contains its PID."""
         return f"{self.run}/supervisor.lock"
 
     @property
     def pid_file(self) -> str:
-        """The supervisor's, for systemd, which removes it."""
+        """The supervisor's PID file for systemd, which removes it."""
         return f"{self.run}/supervisor.pid"
 
     @property
     def starting_file(self) -> str:
-        """Names the supervisor from when it is told to start until it listens."""
+        """The file that identifies a starting supervisor until its control socket is open."""
         return f"{self.run}/starting.json"
 
     @property
@@ -229,38 +228,38 @@ class Layout:
 
     @property
     def store_socket(self) -> str:
-        """Where the store of an API only is read, which has no address."""
+        """The socket for reading an API-only cluster's etcd, which has no network address."""
         return f"{self.run}/store.sock"
 
     @property
     def node_groups_socket(self) -> str:
-        """Where the autoscaler asks for nodes."""
+        """The socket on which the autoscaler requests nodes."""
         return f"{self.run}/node-groups.sock"
 
     @property
     def chaos(self) -> str:
-        """Which faults are in force, for whoever is to heal them."""
+        """The directory of the fault journal."""
         return f"{self.run}/chaos"
 
     def controls(self, process: str) -> str:
-        """Of a node, the folder of its processes' files; of others, how theirs begin."""
+        """Return the directory of a node's fault control files, or the path prefix of another process's."""
         return f"{self.run}/controls/{process}"
 
     def controls_file(self, process: str) -> str:
-        """By which faults reach a process's clock and disk (argosy.daemon.fault_controls)."""
+        """Return the file through which faults reach a process's clock and disk (argosy.daemon.fault_controls)."""
         return f"{self.controls(process)}.ctl"
 
     def hold_file(self, process: str) -> str:
-        """There while a fault keeps a process from being started."""
+        """Return the file that exists while a fault keeps a process from starting."""
         return f"{self.controls(process)}.hold"
 
     def go_ahead_file(self, node: str) -> str:
-        """A node's agent and proxy are not started before it is there."""
+        """Return the file that must exist before a node's kubelet and proxy start."""
         return f"{self.controls(node)}/{GO_AHEAD}"
 
     @property
     def recording(self) -> str:
-        """The folder in which one is made (argosy.recording)."""
+        """The directory of the recording in progress (argosy.recording)."""
         return f"{self.state}/recording"
 
     @property
@@ -269,21 +268,21 @@ class Layout:
 
     @property
     def loaded_images(self) -> str:
-        """Archives that were loaded by hand."""
+        """The directory of the image archives that users have loaded."""
         return f"{self.images}/loaded"
 
     @property
     def registry(self) -> str:
-        """What was pushed to the cluster's own registry."""
+        """The local registry's storage directory."""
         return f"{self.state}/registry"
 
     @property
     def registry_key(self) -> str:
-        """By which nodes pull from registries on this machine's loopback."""
+        """The key with which nodes pull from registries on the host's loopback."""
         return f"{self.run}/registry.key"
 
     def registry_config(self, port: int) -> str:
-        """Named by the port, so that another port is another command line, which restarts the registry."""
+        """Return the registry's configuration file. The port is in its name so that changing it forces a restart."""
         return f"{self.run}/registry-{port}.yml"
 
     def api_socket(self, number: int = 1) -> str:
@@ -293,7 +292,7 @@ class Layout:
         return [self.api_socket(number) for number in range(1, apiservers + 1)]
 
     def endpoints_file(self, process: str) -> str:
-        """Where an API server keeps the store's endpoints once they are others than its flags say."""
+        """Return the file in which an API server saves etcd's endpoints once they differ from its flags."""
         return f"{self.state}/{process}.endpoints"
 
     def store(self, name: str) -> str:
@@ -303,30 +302,30 @@ class Layout:
         return f"{self.state}/nodes/{node}"
 
     def node_pki(self, node: str) -> str:
-        """Keys and certificates of a node that joined; inside of it `argosy.deploy.nodes.node.OWN_PKI`."""
+        """Return the PKI directory of a joined node, which it sees as `argosy.deploy.nodes.node.OWN_PKI`."""
         return f"{self.node(node)}/var/lib/kubelet/pki"
 
     def ingress(self, number: int) -> str:
-        """Configuration and certificates of the nginx of one control-plane group."""
+        """Return the directory for the nginx configuration and certificates of one control-plane group."""
         return f"{self.run}/ingress-{number}"
 
     def log(self, process: str) -> str:
-        """The log of a process by its name in `argosy status`, such as `etcd-1` or `node-1/agent`."""
+        """Return the log file of a process named as in `argosy status`, such as `etcd-1` or `node-1/agent`."""
         return f"{self.logs}/{process}.log"
 
     def error_log(self, process: str) -> str:
-        """What a process prints, beside the log that it writes itself."""
+        """Return the file that captures a process's stdout and stderr."""
         return f"{self.logs}/{process}.err"
 
     # ---- namespaces and control groups
 
     @property
     def prefix(self) -> str:
-        """What the names of this cluster's network namespaces begin with."""
+        """The prefix of this cluster's network namespace names."""
         return f"argosy-{self.name}-"
 
     def namespace(self, member: str) -> str:
-        """The network namespace of `lan`, `etcd-1`, `cp-1`, `node-1`."""
+        """Return the network namespace of a member such as `lan`, `etcd-1`, `cp-1` or `node-1`."""
         return self.prefix + member
 
     def namespace_path(self, member: str) -> str:
@@ -334,7 +333,7 @@ class Layout:
 
     @property
     def cgroup(self) -> str:
-        """The cluster's control group, below the root of every hierarchy."""
+        """The cluster's cgroup, relative to the root of each hierarchy."""
         return f"argosy/{self.name}"
 
     def node_cgroup(self, node: str) -> str:
@@ -342,9 +341,9 @@ class Layout:
 
 
 def member_of(namespace: str) -> tuple[str, str]:
-    """Cluster and member of a namespace's name. Raises ValueError for one that is not ours.
+    """Split a namespace name into cluster and member. Raises ValueError if it is not Argosy's.
 
-    Names may hold dashes, so the member is what ends in a known way.
+    Cluster names may contain dashes, so the member is recognized by its known forms.
     """
     match = re.fullmatch(r"argosy-(?P<name>.+?)-(?P<member>lan|etcd-\d+|cp-\d+|node-.+)", namespace)
     if match is None:

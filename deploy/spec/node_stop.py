@@ -1,6 +1,6 @@
-"""How long an orderly stop of a node takes at most: the agent's flag says what its pods get, the rest is the node's.
+"""Computes the longest time that a node's graceful shutdown can take: the pods' grace period plus fixed allowances.
 
-The supervisor, `argosy stop` and systemd's unit wait for so long before they use force.
+The supervisor, `argosy stop` and the systemd unit wait this long before killing it.
 """
 
 from __future__ import annotations
@@ -14,27 +14,27 @@ from argosy.objects import durations
 
 FLAG: Final = "--shutdown-grace-period"
 GRACE: Final = "30s"
-"""Unless the flag says otherwise."""
+"""The default for the flag."""
 KILL_S: Final = 10.0
-"""For what outlasts that: pods are killed, and told of."""
+"""The time to kill and report pods that outlast the grace period."""
 SERVICES_S: Final = 8.0
-"""For agent, proxy and containerd."""
+"""The time for the kubelet, proxy and containerd to exit."""
 
 
 def pods_s(config: ClusterConfig, node: NodeConfig) -> float:
-    """0: pods have no time at all."""
+    """Return the seconds allowed for stopping a node's pods, or 0 if graceful shutdown is off."""
     words = config.agent_flags(node)
     given = [GRACE]
     for word, following in itertools.pairwise([*words, ""]):
         name, equals, value = word.partition("=")
         if name == FLAG:
             given.append(value if equals else following)
-    with contextlib.suppress(ValueError):  # which the agent tells of
+    with contextlib.suppress(ValueError):  # the kubelet reports an invalid value
         grace_s = durations.parse_go(given[-1])
         return grace_s + KILL_S if grace_s > 0 else 0.0
     return 0.0
 
 
 def most_s(config: ClusterConfig) -> float:
-    """For all nodes of this machine, which stop at the same time."""
+    """Return the seconds allowed for stopping all of this machine's nodes, which stop in parallel."""
     return SERVICES_S + max((pods_s(config, node) for node in config.nodes), default=0.0)

@@ -1,4 +1,4 @@
-"""Ports of this machine that lead to ports of a node: what `argosy up -p 8080:30080` writes down. Pure."""
+"""Parses and represents host ports forwarded to nodes, as in `argosy up -p 8080:30080`."""
 
 from __future__ import annotations
 
@@ -16,24 +16,24 @@ _WRITTEN = re.compile(
 
 @dataclass(frozen=True)
 class PortMapping:
-    """`host_port` at `address` of this machine leads to `port` of a node."""
+    """Forwards `host_port` on the host's `address` to `port` on a node."""
 
     host_port: int
     port: int
     node: str = ""
-    """Empty: the first one that runs."""
+    """The target node, or empty for the first running one."""
     address: str = "127.0.0.1"
     protocol: str = "TCP"
 
     def __str__(self) -> str:
-        """As `parse` takes it, without what goes without saying."""
+        """Format the mapping as `parse` accepts it, omitting defaults."""
         address = "" if self.address == "127.0.0.1" else f"{url_host(self.address)}:"
         protocol = "" if self.protocol == "TCP" else f"/{self.protocol.lower()}"
         return f"{address}{self.host_port}:{self.port}{protocol}{'@' if self.node else ''}{self.node}"
 
 
 def parse(text: str) -> PortMapping:
-    """`[ADDRESS:]HOST_PORT:PORT[/PROTOCOL][@NODE]`, an IPv6 address in brackets. Raises ValueError."""
+    """Parse `[ADDRESS:]HOST_PORT:PORT[/PROTOCOL][@NODE]`, with IPv6 in brackets. Raises ValueError if invalid."""
     found = _WRITTEN.fullmatch(text)
     if found is None:
         raise ValueError(f"-p {text}: [ADDRESS:]PORT:NODE_PORT[/udp][@NODE] is needed, such as 8080:30080")

@@ -1,6 +1,6 @@
-"""The command lines of a cluster's control plane: which processes there are, where they run, with which flags. Pure.
+"""Computes the control plane's processes: their command lines and where they run.
 
-The supervisor starts what `control_plane` lists, each where the `Topology` says; a node's own processes are
+The supervisor starts what `control_plane` lists. The processes inside a node are listed by
 `argosy.deploy.nodes.node.services`.
 """
 
@@ -44,21 +44,21 @@ from argosy.deploy.spec.topology import (
 NODE_PORT_RANGE: Final = "30000-32767"
 HTTP_PORT: Final = 80
 HTTPS_PORT: Final = 443
-"""Of the ingress."""
+"""The ingress's HTTPS port."""
 REGISTRY: Final = "local-registry"
 REGISTRY_PROGRAM: Final = "docker-registry"
 
 
 @dataclass(frozen=True)
 class Probe:
-    """What completes a TLS handshake when a process is well, in its namespace."""
+    """A health check: a TLS handshake with this address, made from the process's network namespace."""
 
     host: str
     port: int
     identity: str
-    """`PATH` of a client's PATH.crt and PATH.key."""
+    """The path of the client's certificate and key, without `.crt` and `.key`."""
     ca: str
-    """PEM file of the authority whose certificate the server must show."""
+    """The PEM file of the CA that must have signed the server's certificate."""
 
 
 @dataclass(frozen=True)
@@ -66,36 +66,36 @@ class Process:
     """One process that the supervisor keeps running."""
 
     name: str
-    """As `argosy status` shows it."""
+    """The name shown by `argosy status`."""
     kind: str
     arguments: tuple[str, ...]
     namespace: str = ""
-    """Path of the network namespace it runs in; empty: the host's."""
+    """The path of its network namespace, or empty for the host's."""
     sockets: tuple[str, ...] = ()
-    """Listening sockets handed to it, by the supervisor's names, as `--listen-fds`."""
+    """The names of the listening sockets that the supervisor passes to it as `--listen-fds`."""
     stage: int = 1
-    """0: started first, as the others wait for it."""
+    """The startup stage. Stage 0 starts first because the others wait for it."""
     stop_order: int = 0
-    """Those with a lower one end first. Nodes have 1 (`argosy.deploy.supervisor`)."""
+    """The shutdown order, lowest first. Nodes have 1 (`argosy.deploy.supervisor`)."""
     rotates: bool = True
-    """It rotates its own log; otherwise the supervisor does."""
+    """Whether it rotates its own log. Otherwise the supervisor does."""
     probe: Probe | None = None
 
 
 def is_own(spec: Process) -> bool:
-    """A process of this project, rather than a program of others: it takes the flags that all of ours take."""
+    """Return whether this is an Argosy process, and so accepts Argosy's common flags."""
     return spec.arguments[0] == sys.executable
 
 
 LEARNS: Final = "--etcd-members-file"
-"""The flag of an API server that follows the store's members; earlier releases' do not."""
+"""The flag that marks an API server which tracks etcd membership. Earlier releases lack it."""
 SUPERVISOR: Final = "argosy.deploy.supervisor"
 FORMER_SUPERVISOR: Final = "deploy.supervisor"
-"""Its module in the release before all code was one package."""
+"""The supervisor's module name in the release before all code moved into one package."""
 
 
 def is_supervisor(line: Sequence[str], cluster: str) -> bool:
-    """Whether a command line is that of a cluster's supervisor, also by its former name."""
+    """Return whether a command line is that of the cluster's supervisor, under either module name."""
     at = line.index("--name") + 1 if "--name" in line else len(line)
     return line[at : at + 1] == [cluster] and (SUPERVISOR in line or FORMER_SUPERVISOR in line)
 
@@ -105,10 +105,10 @@ def python(module: str, *flags: str) -> tuple[str, ...]:
 
 
 def control_plane(layout: Layout, config: ClusterConfig, topology: Topology) -> list[Process]:
-    """Store members, API servers, controllers, scheduler, DNS and uplink of a cluster, in starting order."""
+    """Return all of the cluster's processes outside its nodes, in startup order."""
     result = [_store(layout, config, topology, item) for item in topology.stores]
     if config.endpoint is not None and config.members_of_store[0].leaving:
-        return result  # the other machines take over while it still counts
+        return result  # the other machines take over while this etcd member still votes
     result += _relay(layout, config, topology)
     groups = list(enumerate(topology.control, start=1))
     result += [_api_server(layout, config, topology, item, number) for number, item in groups]
@@ -129,7 +129,7 @@ def control_plane(layout: Layout, config: ClusterConfig, topology: Topology) -> 
 
 
 def etcd_addresses(config: ClusterConfig, topology: Topology) -> list[str]:
-    """`host:port` of the store's members, as the API server dials them."""
+    """Return the `host:port` of each etcd member that API servers connect to."""
     if config.etcd_servers:
         return [f"{host}:{port}" for host, port in map(external_store.address, config.etcd_servers)]
     return [host_port(item.ip, item.client_port) for item in topology.stores if item.serves]
@@ -140,7 +140,7 @@ def _log(layout: Layout, name: str) -> tuple[str, str]:
 
 
 def _further(config: ClusterConfig, kind: str, name: str) -> list[str]:
-    """Flags that the user added: for all processes of a kind, then for this one."""
+    """Return the user's extra flags for this kind of process, followed by those for this instance."""
     return [*config.flags.get(kind, []), *config.flags.get(name, [])]
 
 
@@ -167,7 +167,7 @@ def _store(layout: Layout, config: ClusterConfig, topology: Topology, item: Stor
 
 
 def _relay(layout: Layout, config: ClusterConfig, topology: Topology) -> list[Process]:
-    """Where the store is an etcd on this machine's loopback: what makes it reachable from the namespaces."""
+    """Return the relay through which API servers reach an external etcd on the host's loopback, if needed."""
     sockets = tuple(name for name in topology.sockets if name.startswith(RELAY_SOCKET))
     if not sockets:
         return []
@@ -193,7 +193,7 @@ def _api_server(
     grpc = [host_port(ip, item.grpc_port), f"unix:{layout.api_socket(number)}"]
     several = []
     if config.endpoint is not None:
-        # Its own member lives and dies with it: a call to another machine's could wait for one that is dead.
+        # Use only the local etcd member, which shares this machine's fate. A remote one could be dead.
         several = ["--no-etcd-follow-members", "--endpoint-lease-s", "0"]
         if config.endpoint.is_virtual:
             several += ["--listen", f"floating:{config.endpoint}"]
@@ -228,7 +228,7 @@ def _api_server(
 def _client(
     layout: Layout, config: ClusterConfig, topology: Topology, nearest: ControlPlace, name: str, kind: str
 ) -> list[str]:
-    """Flags of a client of the API servers; its own group's first."""
+    """Return the flags for a client of the API servers, listing its own group's server first."""
     order = sorted(topology.control, key=lambda other: (other != nearest, other.name))
     servers = ",".join(host_port(other.ip, other.grpc_port) for other in order)
     return [
@@ -263,8 +263,10 @@ def _controllers(
 
 
 def _unproven(config: ClusterConfig) -> tuple[str, ...]:
-    """No node is to get a certificate by which it passes for the API. Behind a load balancer, nodes are seen at
-    addresses that are not known here, and that may be those which clients dial."""
+    """Return the flag that keeps nodes from getting certificates that could impersonate the API server.
+
+    Behind a load balancer, nodes appear at unknown addresses that clients may also connect to, so all are listed.
+    """
     found = [name for name in config.api_names if _is_address(name)]
     if config.endpoint is not None:
         everything = ["0.0.0.0/0", "::/0"] if IPV6 in config.families else ["0.0.0.0/0"]
@@ -290,7 +292,7 @@ def _scheduler(layout: Layout, config: ClusterConfig, topology: Topology, item: 
 
 
 def _told_at(layout: Layout, item: ControlPlace, port: int) -> tuple[str, ...]:
-    """Metrics and health of a process, on upstream's port."""
+    """Return the flags that serve a process's metrics and health on upstream's port."""
     shown = f"{layout.pki}/components"
     return (
         "--listen",
@@ -358,8 +360,10 @@ def _ingress(
 
 
 def _hollow_nodes(layout: Layout, config: ClusterConfig, topology: Topology) -> Process:
-    """Beside real nodes they are tainted: nothing comes to them unasked. They listen only on the LAN, where they have
-    addresses of their own: in this machine's network it would be on all of its."""
+    """Return the hollow nodes' process. They are tainted if there are real nodes, so pods must opt in.
+
+    They listen only on a LAN. On the host's network, they would listen on all of its addresses.
+    """
     name, first = "hollow-nodes", topology.control[0]
     port = AGENT_PORT if config.is_on_lan else 0
     flags = [
@@ -374,7 +378,7 @@ def _hollow_nodes(layout: Layout, config: ClusterConfig, topology: Topology) -> 
 
 
 def _published(layout: Layout, config: ClusterConfig, topology: Topology) -> list[Process]:
-    """Ports of the host: their sockets are the host's, what they lead to is on the LAN."""
+    """Return the relays that forward published host ports into the LAN."""
     mapped = {port_socket(item): _target(config, topology, item) for item in config.port_mappings}
     found = [_port_relay(layout, "port-relay", mapped)] if mapped else []
     if INGRESS_SOCKET in topology.sockets:
@@ -383,32 +387,32 @@ def _published(layout: Layout, config: ClusterConfig, topology: Topology) -> lis
 
 
 def local_domain(config: ClusterConfig) -> str:
-    """Browsers and curl take every name below `localhost` for this machine, where the ingress has a port."""
+    """Return the ingress's domain. Browsers and curl resolve every name under `localhost` to the host."""
     return f"{config.name}.localhost"
 
 
 def _port_relay(layout: Layout, name: str, targets: Mapping[str, str]) -> Process:
-    """`targets` by socket."""
+    """Return a relay process for `targets`, which maps socket names to destinations."""
     flags = ("--targets", ",".join(targets.values()), "--cluster", layout.name, *_log(layout, name))
     arguments = python("argosy.deploy.network.relay", *flags)
     return Process(name, "relay", arguments, namespace=layout.namespace_path("lan"), sockets=tuple(targets))
 
 
 def _target(config: ClusterConfig, topology: Topology, mapping: PortMapping) -> str:
-    """Who names a node asks that first: a pod there may have the port as its `hostPort`."""
+    """Return a mapping's relay target. A named node is tried before the ingress, as a pod may use that `hostPort`."""
     if not leads_to_ingress(config, mapping):
         return f"@{mapping.node}:{mapping.port}"
     return (f"@{mapping.node}|" if mapping.node else "") + _edge(topology, mapping.port)
 
 
 def _edge(topology: Topology, port: int) -> str:
-    """The ingress, whichever group's answers. Its HTTP port also takes TLS, as the host has one port for both."""
+    """Return a relay target for any group's ingress. The HTTP one also takes TLS, as they share a host port."""
     hosts = "|".join(item.ip for item in topology.control)
     return f"{hosts}:{port}" + (f"/{HTTPS_PORT}" if port == HTTP_PORT else "")
 
 
 def leads_to_ingress(config: ClusterConfig, mapping: PortMapping) -> bool:
-    """Ports 80 and 443 are the ingress's, where there is one, as on a node of other clusters that runs it."""
+    """Return whether a mapping goes to the ingress, which takes TCP ports 80 and 443 if it is enabled."""
     return config.ingress and mapping.protocol == "TCP" and mapping.port in (HTTP_PORT, HTTPS_PORT)
 
 
@@ -436,7 +440,7 @@ def _failover(layout: Layout, config: ClusterConfig, topology: Topology) -> Proc
 
 
 def _registry(layout: Layout, config: ClusterConfig) -> list[Process]:
-    """In the host's network, where images are pushed from."""
+    """Return the local registry's process, if enabled. It uses the host's network, from which images are pushed."""
     if not config.local_registry_port:
         return []
     arguments = (REGISTRY_PROGRAM, "serve", layout.registry_config(config.local_registry_port))
@@ -444,7 +448,7 @@ def _registry(layout: Layout, config: ClusterConfig) -> list[Process]:
 
 
 def _uplink(layout: Layout, config: ClusterConfig) -> list[Process]:
-    """slirp4netns: the LAN's way out, as an ordinary process of the host; nothing of the host's network changes."""
+    """Return the slirp4netns process, which gives the LAN outbound access without changing the host's network."""
     if not config.uplink:
         return []
     arguments = (

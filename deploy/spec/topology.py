@@ -1,9 +1,8 @@
-"""Where the parts of a cluster are: addresses, ports and network namespaces, as data. Pure.
+"""Computes where a cluster's components run: their addresses, ports and network namespaces.
 
-`argosy up` puts them on a LAN of their own (`argosy.deploy.network.lan`), each in a namespace. `argosy server` and
-`argosy join` put theirs into the network of this machine (`argosy.deploy.network.machine_network`), where an empty
-namespace stands for the machine's own and store members differ by port. What starts processes reads a `Topology` and
-does not know which of the two it is.
+`argosy up` puts each in a namespace on a private LAN (`argosy.deploy.network.lan`). `argosy server` and `argosy join`
+use the host's network (`argosy.deploy.network.machine_network`), where the namespace is empty and etcd members differ
+by port. Code that starts processes reads a `Topology` and need not know which applies.
 """
 
 from __future__ import annotations
@@ -41,18 +40,18 @@ from argosy.deploy.spec.port_mapping import PortMapping
 
 HOST_SOCKET: Final = "host"
 RELAY_SOCKET: Final = "relay-"
-"""Begins the names of those in which `argosy.deploy.network.relay` listens, group by group."""
+"""The name prefix of the etcd relay's sockets in each control-plane group (`argosy.deploy.network.relay`)."""
 INGRESS_SOCKET: Final = "ingress"
-"""On the host, for what `argosy.deploy.network.relay` carries to the ingress."""
+"""The name of the host socket that is relayed to the ingress."""
 PORT_SOCKET: Final = "port-"
-"""Begins the names of those on the host that lead to ports of nodes."""
+"""The name prefix of the host sockets that are relayed to node ports."""
 LOOPBACK: Final = "127.0.0.1"
 MACHINE_DNS_PORT: Final = 10053
-"""Not 53: a machine may have a resolver of its own."""
+"""The DNS port on the host's network. The host's own resolver may be using 53."""
 MACHINE_DNS_METRICS_PORT: Final = 10153
-"""Not 9153: the machine's resolver may be a CoreDNS."""
+"""The DNS metrics port on the host's network. The host may run a CoreDNS on 9153."""
 STORE_PORT_STEP: Final = 10
-"""Between the ports of two store members on one address."""
+"""The distance between the ports of etcd members that share an address."""
 
 
 @dataclass(frozen=True)
@@ -61,17 +60,17 @@ class NetworkMember:
 
     name: str
     ip: str
-    """On the LAN always of IPv4; where the cluster has IPv6, the member has the `twin` of it too."""
+    """Its address, always IPv4 on a LAN. In an IPv6 cluster, the member also has the `twin` of it."""
     is_node: bool = False
     further_ips: tuple[str, ...] = ()
-    """Other addresses and ranges that are its own."""
+    """Additional addresses and CIDRs that belong to it."""
     dials_from: tuple[str, ...] = ()
-    """Those of them from which its nginx dials pods, where the kernel has to choose them."""
+    """The source addresses for nginx's connections to pods, if routes must select them."""
 
 
 @dataclass(frozen=True)
 class StorePlace:
-    """A store member."""
+    """The location of an etcd member."""
 
     name: str
     ip: str
@@ -79,37 +78,37 @@ class StorePlace:
     peer_port: int
     namespace: str
     cluster: tuple[str, ...] = ()
-    """NAME=HOST:PORT of the members that there were when it was first started, and its own."""
+    """The members at its first start, including itself, as NAME=HOST:PORT."""
     joins: bool = False
-    """It was added to a store that was there."""
+    """Whether it was added to an existing etcd cluster."""
     serves: bool = True
-    """API servers use it."""
+    """Whether API servers use it."""
 
 
 @dataclass(frozen=True)
 class ControlPlace:
-    """An API server with its controllers and scheduler."""
+    """The location of a control-plane group: an API server with its controllers and scheduler."""
 
     name: str
     ips: tuple[str, ...]
-    """One for each IP family of the cluster, as are the two below."""
+    """Its addresses, one per IP family, like `ingress_client_ips` and `gateway_ranges`."""
     port: int
     grpc_port: int
     namespace: str
     ingress_client_ips: tuple[str, ...] = ()
-    """Of its ingress, when it dials; empty: there is none."""
+    """The source addresses of its ingress, or empty if it has none."""
     gateway_ranges: tuple[str, ...] = ()
-    """Its addresses for Gateways; empty: none are served."""
+    """The CIDRs for its Gateways, or empty if it serves none."""
 
     @property
     def ip(self) -> str:
-        """Where its processes listen."""
+        """The address on which its processes listen."""
         return self.ips[0]
 
 
 @dataclass(frozen=True)
 class Listener:
-    """A listening socket that the supervisor makes and hands over."""
+    """A listening socket that the supervisor creates and passes to a process."""
 
     namespace: str
     ip: str
@@ -119,7 +118,7 @@ class Listener:
 
 @dataclass(frozen=True)
 class DnsPlace:
-    """The cluster's DNS server; `upstream` are the resolvers of other names."""
+    """The location of the cluster's DNS server, and the `upstream` resolvers for external names."""
 
     ip: str
     port: int
@@ -130,28 +129,28 @@ class DnsPlace:
 
 @dataclass(frozen=True)
 class NodePlace:
-    """A node."""
+    """The network location and resolver settings of a node."""
 
     ips: tuple[str, ...]
-    """One for each IP family of the cluster."""
+    """Its addresses, one per IP family."""
     namespace: str
     nameservers: tuple[str, ...]
-    """Of the node's resolv.conf."""
+    """The nameservers in its resolv.conf."""
     search: tuple[str, ...] = ()
-    """The domains there."""
+    """The search domains in its resolv.conf."""
     resolver_options: tuple[str, ...] = ()
     hosts: str = ""
     """The text of its /etc/hosts."""
 
     @property
     def ip(self) -> str:
-        """Where its agent listens."""
+        """The address on which its kubelet listens."""
         return self.ips[0]
 
 
 @dataclass(frozen=True)
 class Topology:
-    """Everything of one cluster that is on this machine."""
+    """The locations of all of a cluster's components on this machine."""
 
     stores: tuple[StorePlace, ...] = ()
     control: tuple[ControlPlace, ...] = ()
@@ -159,32 +158,32 @@ class Topology:
     dns: DnsPlace | None = None
     nodes: dict[str, NodePlace] = field(default_factory=dict)
     servers: tuple[str, ...] = ()
-    """gRPC addresses of the API servers, as nodes dial them."""
+    """The API servers' gRPC addresses, as nodes connect to them."""
     members: tuple[NetworkMember, ...] = ()
-    """What the network is to hold before processes start; crashed nodes have no network."""
+    """The members to attach to the network before processes start. Crashed nodes are left out."""
 
 
 @dataclass(frozen=True)
 class Surroundings:
-    """What the machine says of itself, read once by `argosy.deploy.network.machine_network.surroundings`."""
+    """The host's resolver settings, read once by `argosy.deploy.network.machine_network.surroundings`."""
 
     nameservers: tuple[str, ...] = ()
-    """Of programs on the machine."""
+    """The nameservers that programs on the host use."""
     reachable_nameservers: tuple[str, ...] = ()
-    """The same without a stub on loopback, which pods could not ask."""
+    """The nameservers that pods can reach, which excludes a stub resolver on loopback."""
     hosts: str = f"{LOOPBACK} localhost\n"
     search: tuple[str, ...] = ()
-    """Domains in which its programs look names up."""
+    """The host's DNS search domains."""
     resolver_options: tuple[str, ...] = ()
 
 
 def port_socket(mapping: PortMapping) -> str:
-    """The name of the socket of a published port."""
+    """Return the socket name for a published port."""
     return f"{PORT_SOCKET}{mapping.address}:{mapping.host_port}/{mapping.protocol}"
 
 
 def on_lan(layout: Layout, config: ClusterConfig, around: Surroundings = Surroundings()) -> Topology:
-    """The parts of `argosy up`."""
+    """Return the topology of `argosy up`, on a private LAN."""
 
     def routed(address: str) -> tuple[str, ...]:
         return tuple(routed_twin(address, family) for family in config.families)
@@ -212,13 +211,13 @@ def on_lan(layout: Layout, config: ClusterConfig, around: Surroundings = Surroun
         ),
     )
     upstream = (UPLINK_DNS,) if config.uplink else ()
-    # Pods with the policy Default get the node's resolvers, and without IPv4 they do not reach the first.
+    # Pods with dnsPolicy Default use the node's resolvers, and cannot reach the first without IPv4.
     resolvers = (*upstream, UPLINK_DNS_IPV6) if upstream and IPV4 not in config.families else upstream
     nodes = {
         item.name: NodePlace(
             ips=(ips := lan_addresses(config, node_ip(item.number, config.lan, config.segments))),
             namespace=layout.namespace_path(item.name),
-            # Without an uplink a look-up must fail at once, not wait for a server that is not there.
+            # Without an uplink, lookups must fail at once instead of timing out.
             nameservers=resolvers or (LOOPBACK,),
             search=config.dns_search or (around.search if upstream else ()),
             resolver_options=around.resolver_options if upstream else (),
@@ -242,12 +241,12 @@ def on_lan(layout: Layout, config: ClusterConfig, around: Surroundings = Surroun
 
 
 def lan_addresses(config: ClusterConfig, address: str) -> tuple[str, ...]:
-    """An IPv4 address or range of the LAN, in each of the cluster's families."""
+    """Convert an IPv4 address or CIDR of the LAN into each of the cluster's IP families."""
     return tuple(twin(address, family) for family in config.families)
 
 
 def first_hollow_ips(config: ClusterConfig) -> tuple[str, ...]:
-    """Of the first hollow node; the others count up from there."""
+    """Return the first hollow node's addresses. The others count up from there."""
     return tuple(routed_twin(on(config.lan, FIRST_HOLLOW_IP), family) for family in config.families)
 
 
@@ -268,12 +267,12 @@ def _localhost(config: ClusterConfig) -> str:
 
 
 def _hosts(addresses: Sequence[str], name: str) -> str:
-    """Lines of /etc/hosts."""
+    """Return /etc/hosts lines that map the addresses to `name`."""
     return "".join(f"{address} {name}\n" for address in addresses)
 
 
 def _sockets_on_lan(config: ClusterConfig, control: Sequence[ControlPlace]) -> dict[str, Listener]:
-    """Of API servers, and where relays listen on both sides."""
+    """Return the listening sockets of the API servers and the relays."""
     sockets = {HOST_SOCKET: Listener("", config.listen_address, config.port)} if control else {}
     sockets |= {item.name: Listener(item.namespace, item.ip, item.port) for item in control}
     for item in control:
@@ -287,7 +286,7 @@ def _sockets_on_lan(config: ClusterConfig, control: Sequence[ControlPlace]) -> d
 
 
 def _stores(config: ClusterConfig, at: Callable[[int], StorePlace]) -> tuple[StorePlace, ...]:
-    """`at` tells where the member of a number is, whether there is one or not."""
+    """Return the locations of the etcd members. `at` locates any member number, even a removed one."""
     return tuple(
         replace(
             at(item.number),
@@ -300,13 +299,13 @@ def _stores(config: ClusterConfig, at: Callable[[int], StorePlace]) -> tuple[Sto
 
 
 def _stores_on_machine(config: ClusterConfig) -> tuple[StorePlace, ...]:
-    """Of one control plane all, on loopback; of one of several its own, where the others reach it."""
+    """Return the local etcd members: all of them on loopback, or just one if there are several control planes."""
     if config.endpoint is not None:
         (own,) = config.members_of_store
         name = store_name(own.number)
         cluster = (*config.store_peers, f"{name}={host_port(config.address, ETCD_PEER_PORT)}")
         if not config.store_peers:
-            # A founder's folder belongs to the names that it began with. Who of them has left is not dialled.
+            # A founder's data directory is tied to its initial member names. Removed ones are never contacted.
             former = [number for number in own.cluster if number != own.number]
             cluster += tuple(f"{store_name(number)}={LOOPBACK}:{_peer_port(number)}" for number in former)
         return (StorePlace(name, config.address, ETCD_CLIENT_PORT, ETCD_PEER_PORT, "", cluster, own.joins),)
@@ -327,7 +326,7 @@ def _peer_port(number: int) -> int:
 
 
 def on_machine(config: ClusterConfig, around: Surroundings) -> Topology:
-    """The parts of `argosy server` or `argosy join`, in this machine's own network at `config.address`."""
+    """Return the topology of `argosy server` or `argosy join`, on the host's network at `config.address`."""
     address, port = config.address, config.port
     control = (ControlPlace("cp-1", config.addresses, port, port + 1, ""),) if config.apiservers else ()
     dns = DnsPlace(address, MACHINE_DNS_PORT, "", around.nameservers, MACHINE_DNS_METRICS_PORT)

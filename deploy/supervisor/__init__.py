@@ -1,1 +1,1 @@
-"""Keeps the processes and nodes of a cluster that are on this machine."""
+"""The supervisor, which keeps a cluster's processes and nodes running on this machine."""

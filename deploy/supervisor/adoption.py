@@ -1,6 +1,6 @@
-"""Children outlive a supervisor that was killed, and the next one goes on with them.
+"""Lets a new supervisor adopt the children of one that was killed.
 
-Each is noted with its start time, as its pid may be another's by then, and with the sockets that it was given.
+Each child is recorded with its start time, to detect PID reuse, and with the sockets that it was given.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ log = logs.get("deploy.adoption")
 
 
 def note(layout: Layout, units: Mapping[str, Unit]) -> None:
-    """Write down what runs. Whoever reads it meanwhile has the former file whole."""
+    """Atomically save the list of running children."""
     found = {
         name: {"pid": unit.running.pid, "ticks": unit.running.ticks, "fds": dict(unit.running.fds)}
         for name, unit in units.items()
@@ -36,7 +36,7 @@ def note(layout: Layout, units: Mapping[str, Unit]) -> None:
 
 
 def adoptable(layout: Layout) -> dict[str, Running]:
-    """Children of a supervisor before this one that still run."""
+    """Return the previous supervisor's children that are still running."""
     try:
         with open(layout.children_file, encoding="utf-8") as file:
             read: dict[str, dict[str, Any]] = json.load(file)

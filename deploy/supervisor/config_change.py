@@ -1,4 +1,4 @@
-"""How a supervisor changes its own cluster's configuration: as `argosy` commands do, one change at a time."""
+"""Lets the supervisor change its cluster's configuration under the same lock as `argosy` commands."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ LOCK_POLL_S: Final = 0.05
 
 
 class BusyError(UserError):
-    """Not now, but soon: the message says why."""
+    """The configuration cannot be changed right now. The message says why."""
 
 
 def current(layout: Layout) -> ClusterConfig:
-    """Raises BusyError when the cluster is being removed, ConfigError."""
+    """Load the configuration. Raises BusyError if the cluster is being removed, or ConfigError."""
     found = cluster.load(layout)
     if found is None:
         raise BusyError("the cluster is being removed")
@@ -30,7 +30,7 @@ def current(layout: Layout) -> ClusterConfig:
 
 
 async def amend(layout: Layout, edit: Callable[[ClusterConfig], ClusterConfig]) -> None:
-    """Write down what `edit` makes of the configuration. Raises BusyError, ConfigError, OSError; what `edit` does."""
+    """Apply `edit` to the configuration and save it. Raises BusyError, ConfigError, OSError or `edit`'s error."""
     loop = asyncio.get_running_loop()
     deadline_s = loop.time() + LOCK_TIMEOUT_S
     while True:

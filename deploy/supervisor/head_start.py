@@ -1,8 +1,8 @@
-"""The supervisor's process as commands start it (`argosy.deploy.lifecycle.head_start`), before it knows its cluster.
+"""Preloads the supervisor before its cluster is known, for `argosy.deploy.lifecycle.head_start`.
 
-It loads what a supervisor needs and forks the zygote, which goes on with the modules that its arguments name. Then it
-waits to be told its command line, and is what `python -m argosy.deploy.supervisor` would be. Until then neither has
-touched a file, and both end when the command does.
+It imports the supervisor's modules and forks the zygote, which loads the modules named in the arguments. It then
+waits for a command line and behaves as `python -m argosy.deploy.supervisor`. Until then, neither process touches a
+file, and both exit if the command does.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from argosy.daemon import fork as forked
 from argosy.daemon import loading
 
 _OF_SUPERVISORS: Final = ("argosy.deploy.supervisor.status", "argosy.client", "argosy.wire.http2.network")
-"""Loaded sooner or later by both; here it is done once."""
+"""Modules that both the supervisor and the zygote need, imported once before the fork."""
 
 
 def main() -> None:

@@ -1,7 +1,7 @@
-"""Listening sockets that the supervisor keeps, so that a process's restart refuses no connection.
+"""Holds listening sockets in the supervisor, so that no connection is refused while a process restarts.
 
-Each is made once, in the namespace where its address is, and handed to every process that is to serve it. A
-supervisor that was killed leaves them with its children, from which the next one takes them back.
+Each is created once, in its address's namespace, and passed to every process that serves it. If the supervisor is
+killed, the next one retrieves the sockets from the children.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class CannotListen(UserError):
 
 
 class ListeningSockets:
-    """By their names in the cluster's topology."""
+    """The open sockets, by their names in the cluster's topology."""
 
     def __init__(self) -> None:
         self._sockets: dict[str, socket.socket] = {}
@@ -34,14 +34,13 @@ class ListeningSockets:
         return {name: self._sockets[name] for name in names}
 
     def moved(self, wanted: Mapping[str, Listener]) -> set[str]:
-        """Those that are to listen at another port than they do."""
+        """Return the names of the sockets whose port has changed."""
         ports = {name: sock.getsockname()[1] for name, sock in self._sockets.items()}
         return {name for name, item in wanted.items() if ports.get(name, item.port) != item.port}
 
     def open(self, wanted: Mapping[str, Listener], adoptable: Mapping[str, Running]) -> None:
-        """What is missing is taken back from the processes that have it, else made; what is not wanted is closed.
-
-        Raises CannotListen.
+        """Close unwanted sockets, and retrieve missing ones from adopted processes or create them. Raises
+        CannotListen.
         """
         self.close(self._sockets.keys() - wanted.keys())
         for name, listener in wanted.items():

@@ -1,7 +1,7 @@
-"""What containers have added to their logs on the nodes' disks, for a recording.
+"""Tails container logs on the nodes' disks for a recording.
 
-Files are kept open, so that a container's last words are read even if its pod's folder is gone by then. A pod can
-write to its node's logs, so links there are not followed.
+Files are kept open so that a container's last output can be read after its pod's directory is deleted. Symlinks are
+not followed, because a pod can write to its node's log directory.
 """
 
 from __future__ import annotations
@@ -16,15 +16,15 @@ from typing import Final
 from argosy.recording.file import Line
 
 MOST_BYTES: Final = 128 << 10
-"""Of one log at one look: its end."""
+"""The most bytes read from one log per poll. Earlier output is skipped."""
 MOST_OPEN: Final = 256
 SETTLED_S: Final = 1.0
-"""A folder that changed longer ago cannot change again without getting another time."""
+"""The age after which any further change to a directory is sure to change its mtime."""
 _LOG: Final = re.compile(r".*/([^_/]+)_([^_/]+)_([^_/]+)/([^/]+)/(\d+)\.log")
 """NAMESPACE_POD_UID/CONTAINER/RESTART.log"""
 
 Entries = list[tuple[str, int, bool]]
-"""Of a folder: path, inode, and whether it is a folder."""
+"""A directory listing: each entry's path, inode, and whether it is a directory."""
 
 
 @dataclass
@@ -37,13 +37,13 @@ class _Tail:
 class LogTails:
     def __init__(self) -> None:
         self._tails: dict[tuple[str, int], _Tail] = {}
-        """By path and inode: a log that is rotated is another."""
+        """The tails by path and inode, so that a rotated log counts as a new one."""
         self._listings: dict[str, tuple[float, Entries]] = {}
         self._open = 0
         self._read_s: float | None = None
 
     def read(self, folders: Iterable[str], now_s: float) -> Iterator[Line]:
-        """`output` lines with what is new below nodes' `var/log/pods`, and a `gap` where that is too much."""
+        """Yield `output` lines for new data in the nodes' `var/log/pods`, and a `gap` where data was skipped."""
         known, self._listings = self._listings, {}
         found = {log: None for folder in folders for log in self._logs(folder, 2, known, now_s)}
         for path, inode in found:

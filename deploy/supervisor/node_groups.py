@@ -1,7 +1,7 @@
-"""Node groups of a cluster on one machine: real nodes that the autoscaler asks for and gives back.
+"""Implements node groups on one machine: real nodes that the autoscaler adds and removes.
 
-They are nodes like any other of the cluster's configuration, with the name of their group; so they survive the
-supervisor, and they leave like any other (argosy.deploy.supervisor.node_removal).
+They are ordinary nodes in the cluster's configuration, tagged with their group, so they outlive the supervisor and
+are removed like any other (argosy.deploy.supervisor.node_removal).
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ GROUP_LABEL: Final = "argosy.dev/node-group"
 
 
 class LocalNodeGroups:
-    """`argosy.deploy.supervisor.node_groups_service.Groups` over a supervisor's nodes. `serve`, then `close`."""
+    """Implements `node_groups_service.Groups` with the supervisor's nodes. Call `serve`, then `close`."""
 
     def __init__(
         self,
@@ -44,8 +44,9 @@ class LocalNodeGroups:
         units: dict[str, Unit],
         reload: Callable[[], Awaitable[None]],
     ) -> None:
-        """`units` by name as the supervisor has them; `reload` makes a changed configuration true: nodes come, and
-        those that leave go (argosy.deploy.supervisor.node_removal)."""
+        """Take the supervisor's `units`, and its `reload`, which starts and removes nodes to match the
+        configuration.
+        """
         self._layout = layout
         self._units = units
         self._reload = reload
@@ -54,7 +55,7 @@ class LocalNodeGroups:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def serve(self) -> None:
-        """Listen. Raises OSError."""
+        """Start serving on the node groups socket. Raises OSError."""
         path = self._layout.node_groups_socket
         with contextlib.suppress(FileNotFoundError):
             os.unlink(path)
@@ -158,7 +159,7 @@ class LocalNodeGroups:
         return instance
 
     async def _change(self, edit: Callable[[ClusterConfig], ClusterConfig]) -> None:
-        """Raises GroupsError, OSError."""
+        """Apply `edit` to the configuration. Raises GroupsError or OSError."""
         with _reported_errors():
             await config_change.amend(self._layout, edit)
 
@@ -171,13 +172,13 @@ class LocalNodeGroups:
         try:
             await self._reload()
         except Exception as error:
-            # The supervisor goes on with what it could not do when it next looks.
+            # The supervisor retries at its next reconciliation.
             log.error("a changed configuration is not in force", error=error)
 
 
 @contextlib.contextmanager
 def _reported_errors() -> Iterator[None]:
-    """What keeps the configuration from being read or changed, as whoever asks for nodes is told."""
+    """Translate errors from reading or changing the configuration into GroupsError."""
     try:
         yield
     except config_change.BusyError as error:
@@ -191,7 +192,7 @@ def _staying(config: ClusterConfig, group: str) -> list[NodeConfig]:
 
 
 def template(group: NodeGroupConfig) -> dict[str, Any]:
-    """A new node of the group as its agent will register it."""
+    """Return the Node that a new member of the group will register."""
     disk = os.statvfs("/var/lib")
     capacity = {
         "cpu": quantity.of_milli(round(group.cpus * 1000)),

@@ -1,6 +1,7 @@
-"""The wire of node groups, served: argosy.v1.NodeGroups (proto/argosy/v1/node_groups.proto).
+"""The gRPC server side of argosy.v1.NodeGroups (proto/argosy/v1/node_groups.proto).
 
-The node autoscaler dials it (`--node-provider`). What offers machines implements `Groups`; errors become gRPC's.
+The node autoscaler connects to it (`--node-provider`). A provider implements `Groups`, and its errors are mapped to
+gRPC status codes.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ SERVICE: Final = "/argosy.v1.NodeGroups/"
 
 
 class GroupsError(UserError):
-    """It cannot be done; the message says why. `busy`: not now, but soon."""
+    """A node group request failed. `busy` means that a retry may succeed soon."""
 
     def __init__(self, message: str, *, busy: bool = False) -> None:
         super().__init__(message)
@@ -27,10 +28,10 @@ class GroupsError(UserError):
 
 
 class Groups(Protocol):
-    """Every method raises GroupsError."""
+    """A provider of node groups. Any method may raise GroupsError."""
 
     async def groups(self) -> Sequence[tuple[str, int, int, int, dict[str, Any]]]:
-        """(name, minimum, maximum, target, template Node)"""
+        """Return each group's name, minimum size, maximum size, target size and template Node."""
 
     async def instances(self, group: str) -> Sequence[pb.Instance]: ...
 

@@ -1,7 +1,7 @@
-"""Nodes that leave their cluster for good: stopped, cleared away, their Node object deleted, then forgotten.
+"""Removes nodes permanently: stops each, cleans up, deletes its Node and drops it from the configuration.
 
-The configuration says that a node leaves until all that is done; so whoever is supervisor then goes on with it, and
-an API server that does not answer delays it, no more.
+The node stays marked as leaving until all steps are done, so a new supervisor resumes the removal, and an unavailable
+API server only delays it.
 """
 
 from __future__ import annotations
@@ -30,18 +30,17 @@ RETRY_S: Final = 1.0
 
 
 class NodeRemovals:
-    """A supervisor's leaving nodes; one task for each. `close` ends them, undone ones stay marked as leaving."""
+    """Runs one task per leaving node. After `close`, unfinished nodes stay marked as leaving."""
 
     def __init__(self, layout: Layout, reload: Callable[[], Awaitable[None]], clear: Callable[[str], None]) -> None:
-        """`reload` makes a changed configuration true, which stops nodes that leave; `clear` takes away what a
-        stopped node had of the machine, its network and what may still run in its cgroup."""
+        """Take `reload`, which stops leaving nodes, and `clear`, which frees a stopped node's network and cgroup."""
         self._layout = layout
         self._reload = reload
         self._clear = clear
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     def attend(self, config: ClusterConfig) -> None:
-        """Bring about the end of every node that leaves; those that are seen to already are passed over."""
+        """Start removing each leaving node that has no task yet."""
         for item in config.nodes:
             if item.leaving and item.name not in self._tasks:
                 task = background.keep_running(functools.partial(self._depart, item.name), f"removal of {item.name}")
@@ -55,7 +54,7 @@ class NodeRemovals:
         await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _depart(self, name: str) -> None:
-        """Tries until it is done."""
+        """Remove a node, retrying until it succeeds."""
         while True:
             try:
                 await self._reload()
@@ -71,7 +70,7 @@ class NodeRemovals:
                 return
 
     async def _delete_object(self, name: str) -> None:
-        from argosy.deploy.lifecycle import bring_up  # a client, which no supervisor needs to start a cluster
+        from argosy.deploy.lifecycle import bring_up  # imported late, as startup needs no API client
 
         api = bring_up.client(self._layout, config_change.current(self._layout))
         try:
@@ -80,8 +79,8 @@ class NodeRemovals:
             await api.close()
 
     def _remove_traces(self, name: str) -> None:
-        """Raises CommandError, OSError while something of the node is still in use."""
-        # Again, for a node whose end the supervisor before this one did not live to see.
+        """Delete a node's disk, files and cgroup. Raises CommandError or OSError while any is still in use."""
+        # Clear it again, in case the previous supervisor died before the node exited.
         self._clear(name)
         loop_devices.detach(disks.of_node(self._layout, name))
         disks.release(disks.of_node(self._layout, name))

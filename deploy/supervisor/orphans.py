@@ -1,7 +1,7 @@
-"""Processes that a supervisor had just started when it was killed: nobody noted them, so nobody can adopt them.
+"""Kills processes that a supervisor started but did not live to record, which therefore cannot be adopted.
 
-They hold what the next of their kind needs: a listening socket, a store member's folder, the way out of the LAN. They
-are known by their command lines, and ended before anything is started.
+They hold resources that their replacements need: a listening socket, an etcd data directory or the uplink. They are
+identified by their command lines and killed before anything is started.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ log = logs.get("deploy.orphans")
 
 
 def end(layout: Layout, specs: Iterable[Process], adoptees: Collection[int]) -> None:
-    """Kill what runs of these, but for `adoptees` and their own children, and wait for its end."""
+    """Kill the processes that match `specs`, except `adoptees` and their children, and wait until they exit."""
     marks = [_mark(spec) for spec in specs]
-    # It may still be about to fork one of them; until that has a command line of its own, it has the zygote's.
+    # Include the zygote: it may be about to fork, and a new fork still has the zygote's command line.
     marks.append(("--log-file", layout.error_log("zygote")))
 
     def gone() -> bool:
@@ -42,7 +42,7 @@ def end(layout: Layout, specs: Iterable[Process], adoptees: Collection[int]) -> 
 
 
 def _mark(spec: Process) -> Sequence[str]:
-    """What no other process has in its command line, whatever flags another release gives it."""
+    """Return the arguments that uniquely identify a process, even if another release started it."""
     if "--log-file" not in spec.arguments:
         return spec.arguments
     at = spec.arguments.index("--log-file")

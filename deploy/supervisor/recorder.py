@@ -1,4 +1,4 @@
-"""The supervisor's parts of a recording: processes, faults, what nodes use, and containers' logs."""
+"""Writes the supervisor's parts of a recording: processes, faults, node resource usage and container logs."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from argosy.tasks import background
 LOGS_S: Final = 1.0
 SERVICES_EVERY: Final = 2
 USAGE_EVERY: Final = 5
-"""Of those rounds. They are most of what a recording costs a cluster at rest."""
+"""The number of log polls between usage samples. Sampling is most of a recording's cost in an idle cluster."""
 
 
 class Recorder:
-    """`run` answers `argosy record`, and does nothing else until a recording is on."""
+    """Serves `argosy record`, and stays idle until a recording starts."""
 
     def __init__(self, layout: Layout, units: Mapping[str, Unit], config: Callable[[], ClusterConfig]) -> None:
         self._layout = layout
@@ -41,18 +41,18 @@ class Recorder:
         self._tails = LogTails()
         self._sampling: asyncio.Task[None] | None = None
         self._processes: dict[str, Line] = {}
-        """What was last said of each."""
+        """The last line recorded for each process."""
         self._faults: dict[str, Line] = {}
-        """Those in force."""
+        """The active faults."""
         self._seen_units: dict[str, Unit] = {}
-        """With those that are being removed, whose end is still to come."""
+        """The known units, including removed ones whose exit is not recorded yet."""
         self._inner_pids: dict[str, tuple[int, int]] = {}
-        """Of a node's processes: the node's pid, and theirs within it."""
+        """For each process in a node, the node's PID and the process's PID inside it."""
         self._cpu_s: dict[str, tuple[float, float]] = {}
-        """By node: when it was looked at, and what it had used by then."""
+        """For each node, the time of the last sample and the CPU seconds used by then."""
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Serve recording requests until cancelled."""
         self._look()
         server = await switch.serve(self._layout.recording, MACHINE, self._called)
         try:
@@ -106,14 +106,14 @@ class Recorder:
             self._read_logs()
             if round_ % SERVICES_EVERY == 0:
                 self._read_services()
-            if round_ % USAGE_EVERY == 1 or not round_:  # the first figure needs two looks
+            if round_ % USAGE_EVERY == 1 or not round_:  # a CPU rate needs two samples
                 self._read_usage(found)
             await asyncio.sleep(LOGS_S)
 
     # ---- processes and faults
 
     def note_units(self) -> None:
-        """A process or a node has started or ended."""
+        """Record the processes and nodes that have started or exited since the last call."""
         if not self._machine.is_on:
             return
         nodes = {item.name: item for item in self._config().nodes}
@@ -134,7 +134,7 @@ class Recorder:
                 del self._seen_units[name]
 
     def _read_services(self) -> None:
-        """What nodes' PID 1 keep; they tell nobody."""
+        """Poll the services inside each node, whose PID 1 sends no notifications."""
         for node, node_pid in self._running_nodes():
             for service in services(f"/proc/{node_pid}/root"):
                 name = f"{node}/{service['name']}"
@@ -151,7 +151,7 @@ class Recorder:
         return [(unit.name, unit.pid) for unit in units if unit is not None and unit.pid]
 
     def _process(self, name: str, pid: int, ended: str, *, is_node: bool = False) -> None:
-        """`pid` is 0 for one that has ended."""
+        """Record a process's state if it has changed. `pid` is 0 if it has exited."""
         known = self._processes.get(name, {})
         if known and (known["pid"] if known["state"] == "running" else 0) == pid:
             return

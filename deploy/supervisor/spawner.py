@@ -1,7 +1,7 @@
-"""Starts the processes and nodes of a cluster, with what each gets: namespace, log, sockets, fault controls.
+"""Starts a cluster's processes and nodes with their namespace, log, sockets and fault controls.
 
-While a cluster begins, they are forks of one process that has loaded their modules (`zygote`); what starts later is
-executed, as it is to have the code that is there then. Where a fork fails, the same is executed.
+During cluster startup they are forked from the `zygote`, which has their modules loaded. Later starts use exec, so
+that they run the code installed at that time. A failed fork also falls back to exec.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ log = logs.get("deploy.spawner")
 class Spawner:
     def __init__(self, layout: Layout, zygote: Zygote | None) -> None:
         self.environment = children.environment()
-        """Of every process."""
+        """The environment of every process."""
         self._layout = layout
         self._zygote = zygote
 
     def plan(self, specs: Sequence[Process], *, with_nodes: bool) -> None:
-        """All modules are loaded once, for the time in which the cluster starts."""
+        """Send the zygote the modules to preload, in startup order."""
         if self._zygote is None:
             return
         own = [spec for spec in specs if processes.is_own(spec)]
@@ -45,13 +45,13 @@ class Spawner:
         self._zygote.plan(self._layout.error_log("zygote"), list(dict.fromkeys(modules)))
 
     async def end_zygote(self) -> None:
-        """What starts later gets the code that is there then, and the memory is free."""
+        """Stop the zygote, freeing its memory and letting later starts use the currently installed code."""
         zygote, self._zygote = self._zygote, None
         if zygote is not None:
             await asyncio.to_thread(zygote.close)
 
     def spawn(self, spec: Process, sockets: Mapping[str, socket.socket]) -> Running:
-        """Raises SpawnError."""
+        """Start a process, by forking the zygote if possible. Raises SpawnError on failure."""
         line = (*spec.arguments, *self._controls(spec))
         output, zygote = self.output(spec), self._zygote
         if zygote is not None and processes.is_own(spec):
@@ -64,7 +64,7 @@ class Spawner:
         )
 
     def boot(self, spec_file: str, errors: int) -> str:
-        """The same for a node. Raises BootError."""
+        """Boot a node, by forking the zygote if possible, and return the boot's output. Raises BootError."""
         zygote = self._zygote
         if zygote is not None:
             try:
@@ -74,11 +74,11 @@ class Spawner:
         return node.boot(spec_file, errors)
 
     def output(self, spec: Process) -> str:
-        """Where a process's own output goes; its log file apart from that rotates by itself."""
+        """Return the file for a process's stdout and stderr, which is its log unless it writes its own."""
         return self._layout.error_log(spec.name) if spec.rotates else self._layout.log(spec.name)
 
     def _controls(self, spec: Process) -> tuple[str, ...]:
-        """How faults of its clock and disk reach a process of ours."""
+        """Return the flags through which clock and disk faults reach an Argosy process."""
         if not processes.is_own(spec):
             return ()
         path = self._layout.controls_file(spec.name)

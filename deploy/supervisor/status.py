@@ -1,6 +1,6 @@
-"""What `argosy status` shows: every process with its pid, health, memory and CPU.
+"""Collects the data for `argosy status`: each process's PID, health, memory and CPU time.
 
-Asked for by the command line through the supervisor's control socket. Nothing here runs unasked.
+It runs only when the CLI requests it through the supervisor's control socket.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _HAS_EXPIRED: Final = 10
 """OpenSSL's X509_V_ERR_CERT_HAS_EXPIRED."""
 LOG_TAIL_BYTES: Final = 64 << 10
 ERROR_LINE: Final = re.compile(r"\S+ \S+ E (.*)")
-"""As `argosy.logs` writes it."""
+"""Matches an error line in the format of `argosy.logs`."""
 TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
 
 
@@ -45,22 +45,22 @@ class ProcessReport:
     healthy: bool
     restarts: int = 0
     exit: str = ""
-    """How it ended the last time."""
+    """How it last exited."""
     pss_bytes: int = 0
-    """Memory of its own and its share of what it shares."""
+    """Its proportional set size: private memory plus its share of shared memory."""
     cpu_s: float = 0.0
-    """Processor time since it started."""
+    """The CPU time used since it started."""
     up_s: float = 0.0
     reason: str = ""
-    """The last error in its log, of one that does not stay up."""
+    """The last error in its log, if it keeps crashing."""
     problem: str = ""
-    """What is wrong with one that is not healthy, in two words."""
+    """A two-word description of the problem, if it is unhealthy."""
 
 
 async def report(supervisor: Supervisor, memory: bool = True) -> dict[str, Any]:
-    """All processes of a cluster, and its nodes as configured.
+    """Return the status of all processes and configured nodes.
 
-    Without `memory` for those who ask often: the kernel goes through every page of a process to tell its share.
+    Frequent callers should turn off `memory`, for which the kernel walks every page of each process.
     """
     lines = [_line("supervisor", os.getpid(), State.RUNNING.value, "", 0, "")]
     units = sorted(supervisor.units.items())
@@ -88,16 +88,16 @@ async def report(supervisor: Supervisor, memory: bool = True) -> dict[str, Any]:
 
 
 async def brief(supervisor: Supervisor) -> dict[str, Any]:
-    """Of `report` what tells whether a start is over: the processes up to the first that is not well.
+    """Return a cheap subset of `report`, for polling whether startup has finished.
 
-    A start asks for it again and again. What began last is looked at first, and nobody's memory is summed up.
+    It checks the newest processes first, stops at the first unhealthy one, and does not measure memory.
     """
     config = supervisor.config
     down = {item.name for item in config.nodes if item.crashed or item.leaving}
     lines = []
     for name in {*supervisor.specs, *(item.name for item in config.nodes)} - {*supervisor.units, *down}:
         lines.append(ProcessReport(name, 0, State.WAITING.value, healthy=False))
-    for name, unit in reversed(list(supervisor.units.items())):  # it changes meanwhile
+    for name, unit in reversed(list(supervisor.units.items())):  # copied because it changes while we await
         if not all(line.healthy for line in lines):
             break
         if name not in down:
@@ -109,7 +109,7 @@ async def brief(supervisor: Supervisor) -> dict[str, Any]:
 
 
 async def _inside(supervisor: Supervisor, item: NodeConfig, pid: int) -> list[ProcessReport]:
-    """The processes that a node's PID 1 keeps, by their pids on the host."""
+    """Return the status of the services inside a node, with their host PIDs."""
     path = f"/proc/{pid}/root"
     outer = host_pids(pid)
     result = []
@@ -130,7 +130,7 @@ async def _inside(supervisor: Supervisor, item: NodeConfig, pid: int) -> list[Pr
 
 
 def last_error(path: str) -> str:
-    """The last error in a process's log, without time and level; empty when there is none near its end."""
+    """Return the last error near the end of a log, without its time and level, or an empty string."""
     try:
         with open(path, "rb") as file:
             file.seek(max(0, os.fstat(file.fileno()).st_size - LOG_TAIL_BYTES))
@@ -141,7 +141,7 @@ def last_error(path: str) -> str:
 
 
 def _identity(supervisor: Supervisor, item: NodeConfig) -> tuple[str, str]:
-    """Whose certificate a node's agent is shown, and its authority; a machine that joined has only the node's own."""
+    """Return the client identity and CA for probing a kubelet. A joined machine has only the node's own."""
     layout = supervisor.layout
     if supervisor.config.has_control_plane:
         return f"{layout.pki}/apiserver-kubelet-client", f"{layout.pki}/ca.crt"
@@ -157,14 +157,14 @@ def _line(name: str, pid: int, state: str, problem: str, restarts: int, ended: s
 
 
 def pss_bytes(pid: int) -> int:
-    """Memory of a process; 0 for one that is gone."""
+    """Return a process's proportional set size, or 0 if it has exited."""
     with contextlib.suppress(OSError, StopIteration), open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as file:
         return int(next(line for line in file if line.startswith("Pss:")).split()[1]) << 10
     return 0
 
 
 def times(pid: int) -> tuple[float, float]:
-    """Processor seconds, and seconds since its start; zeros for one that is gone."""
+    """Return a process's CPU time and uptime in seconds, or zeros if it has exited."""
     cpu_s, up_s = 0.0, 0.0
     with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as stat, open("/proc/uptime", "rb") as uptime:
         fields = stat.read().rpartition(b")")[2].split()
@@ -174,7 +174,7 @@ def times(pid: int) -> tuple[float, float]:
 
 
 async def _problem(namespace: str, probe: Probe | None, pid: int, timeout_s: float = PROBE_TIMEOUT_S) -> str:
-    """Empty for one that is well."""
+    """Return a process's health problem, or an empty string if it is healthy."""
     if not pid:
         return NOT_WELL
     if probe is None:
@@ -183,14 +183,14 @@ async def _problem(namespace: str, probe: Probe | None, pid: int, timeout_s: flo
 
 
 def _tls_problem(namespace: str, probe: Probe, timeout_s: float = PROBE_TIMEOUT_S) -> str:
-    """Empty when a server completes a TLS handshake, with a certificate of the cluster.
+    """Return an empty string if a server completes a TLS handshake with a cluster certificate, or else the problem.
 
-    A process that hangs accepts connections but does not; one with another's certificate is of use to nobody.
+    A TCP connection is not enough, because a hung process still accepts those.
     """
     import ssl
 
     def shake() -> str:
-        # One that starts refuses the connection, and is asked time and again: certificates are read for no other.
+        # Connect before loading certificates: a starting process is polled often and refuses connections.
         with socket.create_connection((probe.host, probe.port), timeout=timeout_s) as sock:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.check_hostname = False

@@ -1,12 +1,12 @@
-"""The supervisor keeps what of a cluster is on this machine as its configuration says.
+"""The supervisor, which keeps this machine's part of a cluster in line with its configuration.
 
-One per cluster and machine, detached from whoever started it; commands speak to it by its control socket. It makes
-the network that the parts are in (a LAN of their own, or what a node needs of this machine's), and has a `Unit` for
-every process and node, which starts it again when it ends. A changed configuration is brought about by comparing: no
-request says what to start or to end, so one that was cut short is made up for by the next, or by the next supervisor.
+There is one detached supervisor per cluster and machine, and commands reach it through its control socket. It sets up
+the network (a private LAN, or what a node needs on the host's) and has a `Unit` for each process and node, which
+restarts it when it exits. It is level-triggered: requests never say what to start or stop, so the next request or
+supervisor completes an interrupted change.
 
-Its children live on when it is killed (`adoption`, `listening_sockets`). SIGTERM stops everything in order and leaves
-its state: pods end within their grace period, then the nodes, then what serves them.
+Its children survive if it is killed (`adoption`, `listening_sockets`). SIGTERM stops everything gracefully and keeps
+the state: first pods within their grace period, then the nodes, then the services that they depend on.
 """
 
 from __future__ import annotations
@@ -55,12 +55,12 @@ if TYPE_CHECKING:
 
 STOP_S: Final = 5.0
 REMOVE_GRACE_S: Final = 1.0
-"""Before SIGKILL, when the state is to be removed anyway."""
+"""The grace period before SIGKILL when the cluster's state is being deleted anyway."""
 HOUSEKEEPING_S: Final = 30.0
 NODE_STOP_ORDER: Final = 1
-"""After the controllers, which would evict pods from a node that says it is not ready; before DNS, API and store."""
+"""Nodes stop after the controllers, which would evict their pods, and before DNS, the API servers and etcd."""
 CHANGING: Final = ("relay", "autoscaler", "controllers", "ingress", "registry")
-"""Kinds of processes that are started again when they are to have other flags or ports, while the cluster runs."""
+"""The kinds of process that are restarted when their flags or ports change in a running cluster."""
 STAGE_S: Final = 10.0
 STAGE_POLL_S: Final = 0.02
 
@@ -76,36 +76,36 @@ class Config:
 
 
 class AlreadyRunning(UserError):
-    """Another supervisor keeps this cluster."""
+    """Another supervisor is already running for this cluster."""
 
 
 def _store_of(api_server: Process) -> str:
-    """The store's members, as an API server is told them."""
+    """Return the etcd endpoints on an API server's command line."""
     return api_server.arguments[api_server.arguments.index("--etcd-servers") + 1]
 
 
 class Supervisor:
-    """Keeps one cluster; `run` ends after SIGTERM or a `stop` request."""
+    """Supervises one cluster until SIGTERM or a `stop` request."""
 
     def __init__(self, config: ClusterConfig, layout: Layout, zygote: Zygote | None = None) -> None:
         self.config = config
-        """As it was read last; never changed in place."""
+        """The configuration as last read. It is replaced, never mutated."""
         self.layout = layout
         self.topology = topology_of(layout, config)
-        """Of that configuration."""
+        """The topology of `config`."""
         self.network = network_of(layout, config)
         self.units: dict[str, Unit] = {}
-        """What is kept, whether it runs at the moment or not: processes and nodes, by name."""
+        """The supervised processes and nodes by name, whether or not they are running."""
         self.specs = self._specs()
-        """The processes that are to be; the nodes that are to be are in the configuration."""
+        """The desired processes. The desired nodes are in `config`."""
         self.sockets = ListeningSockets()
         self.steps: list[tuple[str, float]] = []
-        """Of the start, and the seconds after which each was done."""
+        """The startup steps, each with the seconds elapsed when it finished."""
         self._stopping = asyncio.Event()
         self._removing = False
-        """The state is to go, too: nobody is given time to save any."""
+        """Whether the state is being deleted too, so that processes need no time to save it."""
         self._reconciling = asyncio.Lock()
-        """One change at a time. What is read meanwhile is brought about by the next round, which waits here."""
+        """Serializes reconciliations. A configuration read during one is applied by the next."""
         self._begun_s = 0.0
         self._node_removals = NodeRemovals(layout, self._bring_about, self._clear_node)
         self._spawner = Spawner(layout, zygote)
@@ -114,7 +114,7 @@ class Supervisor:
         self._registries: RegistryGateway | None = None
 
     async def run(self) -> None:
-        """Until stopped. Raises AlreadyRunning, CommandError, OSError."""
+        """Run the cluster until stopped. Raises AlreadyRunning, CommandError or OSError."""
         loop = asyncio.get_running_loop()
         self._begun_s = loop.time()
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -192,7 +192,7 @@ class Supervisor:
         return {**await report(self, bool(request.get("memory", True))), "steps": self.steps}
 
     async def _failing(self, request: Mapping[str, Any]) -> control_socket.Answer:
-        """What ends time and again, and how. Cheap, as it is asked for all the time while a cluster starts."""
+        """Return the crash-looping units and their last exits. This is polled during startup, so it must be cheap."""
         units = self.units.values()
         return {unit.name: unit.exit for unit in units if not unit.pid and unit.restarts >= FAILED_STARTS}
 
@@ -201,7 +201,7 @@ class Supervisor:
         return {}
 
     async def _bring_about(self) -> None:
-        """Read the configuration anew and bring about what changed."""
+        """Reload the configuration and reconcile the cluster with it."""
         found = cluster.load(self.layout)
         if found is None:
             raise cluster.ConfigError("there is no configuration")
@@ -210,7 +210,7 @@ class Supervisor:
         await self._reconcile({})
 
     async def _serve_groups(self) -> LocalNodeGroups | None:
-        """Where the cluster has node groups, the autoscaler asks here for nodes."""
+        """Start serving the autoscaler's node requests if the cluster has node groups."""
         if not self.config.node_groups:
             return None
         from argosy.deploy.supervisor.node_groups import LocalNodeGroups
@@ -223,7 +223,7 @@ class Supervisor:
         self._removing = self._removing or bool(request.get("remove"))
         if self._removing and self._stopping.is_set():
             for name in self.units.keys() & {item.name for item in self.config.nodes}:
-                self.units[name].send(signal.SIGINT)  # pods that are being ended in order have no time left
+                self.units[name].send(signal.SIGINT)  # cut short the pods' graceful shutdown
         self._stopping.set()
         return {"pid": os.getpid()}
 
@@ -233,7 +233,7 @@ class Supervisor:
         return {item.name: item for item in processes.control_plane(self.layout, self.config, self.topology)}
 
     async def _reconcile(self, adoptable: Mapping[str, Running]) -> None:
-        """Bring the cluster to its configuration; `adoptable` already runs."""
+        """Reconcile the cluster with its configuration, adopting the running processes in `adoptable`."""
         async with self._reconciling:
             nodes = {item.name: item for item in self.config.nodes if item.is_wanted}
             before, self.specs = self.specs, self._specs()
@@ -261,8 +261,10 @@ class Supervisor:
             await self._renew_older_api_servers(before)
 
     async def _renew_older_api_servers(self, before: Mapping[str, Process]) -> None:
-        """Those of an earlier release do not follow the store's members: where these are others now, they are started
-        again, one after the other. Their sockets stay open meanwhile."""
+        """Restart, one at a time, the API servers from an earlier release if etcd's membership has changed.
+
+        They do not track membership themselves. Their sockets stay open during the restart.
+        """
         for name, spec in self.specs.items():
             former = before.get(name)
             if spec.kind != "apiserver" or former is None or _store_of(former) == _store_of(spec):
@@ -274,10 +276,9 @@ class Supervisor:
                 await self._until(functools.partial(netns.accepts_unix, path))
 
     async def _start_staged(self, nodes: Mapping[str, NodeConfig], adoptable: Mapping[str, Running]) -> None:
-        """Start what does not run yet, in the order in which it is needed.
+        """Start the missing processes and nodes in dependency order.
 
-        Everything copes with any order; but a start is bound by loading Python modules on few processors, so what
-        the others wait for goes first.
+        Any order would work, but startup is limited by the CPU time of Python imports, so dependencies go first.
         """
         first = [spec for spec in self.specs.values() if spec.stage == 0]
         later = [spec for spec in self.specs.values() if spec.stage > 0]
@@ -300,7 +301,7 @@ class Supervisor:
         self._step("control plane started")
 
     async def _until(self, condition: Callable[[], bool]) -> None:
-        """Poll for a short while: a stage that hangs must not keep the others from starting."""
+        """Poll `condition` for a limited time, so that a hung stage cannot block the later ones."""
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + time_limits.attempt_s(STAGE_S)
         while not await asyncio.to_thread(condition):
@@ -317,9 +318,9 @@ class Supervisor:
             self.units[name].begin(adoptable.get(name))
 
     async def _remove(self, name: str) -> None:
-        """A node that crashed by request dies at once; one that was removed, and a process, in order.
+        """Stop and forget a unit: with SIGKILL for a crashed node, and gracefully otherwise.
 
-        Whoever removes a node has drained it, if at all.
+        Draining a node is the caller's responsibility.
         """
         unit = self.units.pop(name)
         crashed = any(item.name == name and item.crashed for item in self.config.nodes)
@@ -331,7 +332,7 @@ class Supervisor:
 
     def _process_hooks(self, first: Process) -> Hooks:
         async def start() -> Running:
-            spec = self.specs.get(first.name, first)  # its flags may be others by now
+            spec = self.specs.get(first.name, first)  # its flags may have changed
             if spec.kind == "etcd" and self.config.store_disk_bytes:
                 folder = disks.of_store(self.layout, spec.name)
                 await asyncio.to_thread(disks.ensure, folder, self.config.store_disk_bytes)
@@ -343,11 +344,11 @@ class Supervisor:
         return Hooks(start, ended, lambda: self._is_held(first.name))
 
     def _is_held(self, name: str) -> bool:
-        """A fault may keep something down for a while."""
+        """Return whether a fault is keeping this unit down."""
         return os.path.exists(self.layout.hold_file(name))
 
     def _reassert_faults(self) -> None:
-        """A member that is plugged in anew gets the faults of its links again."""
+        """Reapply link faults, which a member loses when it is reattached to the LAN."""
         if not os.path.isdir(self.layout.chaos):
             return
         from argosy.deploy.chaos import fault, links
@@ -374,7 +375,7 @@ class Supervisor:
 
         async def ended() -> None:
             self._images.stop(item.name)
-            # What a machine loses with its power: its processes and its network.
+            # Remove what a machine loses at power-off: its processes and its network.
             if self._registries is not None:
                 self._registries.close(item.name)
             await asyncio.to_thread(self._clear_node, item.name)
@@ -425,9 +426,9 @@ class Supervisor:
                     log.warning("cannot rotate a log", path=path, error=error)
 
     async def _shut_down(self) -> None:
-        """Controllers and scheduler first, then the nodes, the store last; then the namespaces and groups."""
+        """Stop the controllers and scheduler, then the nodes, then etcd, and remove the namespaces and cgroups."""
         log.info("stopping")
-        # Where all is to be removed, nodes need not wait for the controllers.
+        # If the cluster is being deleted, nodes need not wait for the controllers.
         least = NODE_STOP_ORDER if self._removing else 0
         groups: dict[int, list[Unit]] = {}
         for unit in self.units.values():
@@ -439,9 +440,10 @@ class Supervisor:
         log.info("stopped")
 
     def _ending(self, name: str) -> tuple[signal.Signals, float]:
-        """The signal that ends a process, and the time that it gets before SIGKILL.
+        """Return the signal that stops a unit and its grace period before SIGKILL.
 
-        Where the store is to be removed, it and those who serve it have nothing to finish, but clients to wait for.
+        If etcd's data is being deleted, etcd and the API servers are killed, as they would only wait for their
+        clients.
         """
         is_node = any(item.name == name for item in self.config.nodes)
         if self._removing:

@@ -1,8 +1,7 @@
-"""One thing that the supervisor keeps running: a process or a node, restarted with back-off when it ends.
+"""Keeps one process or node running, restarting it with backoff when it exits.
 
-A task for each waits for its end by a pidfd, so that a pid that another process has by then is never signalled, and
-those that a former supervisor started are waited for just as well. It alone starts and reaps; `stop` only says that
-nothing is to follow, and waits for the task.
+A task per unit waits on a pidfd, which is safe against PID reuse and also works for adopted processes. Only that task
+starts and reaps the process. `stop` disables restarts, sends a signal and waits for the task.
 """
 
 from __future__ import annotations
@@ -22,9 +21,9 @@ from argosy.tasks import background
 BACKOFF_FIRST_S: Final = 0.1
 BACKOFF_LAST_S: Final = 10.0
 STEADY_S: Final = 10.0
-"""One that ran this long starts over with the shortest back-off."""
+"""The uptime after which the backoff is reset."""
 FAILED_STARTS: Final = 3
-"""Restarts after which something that is down is said not to run; it is tried on."""
+"""The number of restarts after which a unit that is down is reported as failing. Restarts continue."""
 HOLD_POLL_S: Final = 0.1
 
 log = logs.get("deploy.unit")
@@ -39,38 +38,38 @@ class State(Enum):
 
 @dataclass(frozen=True)
 class Hooks:
-    """What differs between a process and a node."""
+    """The callbacks that differ between a process and a node."""
 
     start: Callable[[], Awaitable[Running]]
-    """Raises any exception when it cannot be started; it is tried again after the back-off."""
+    """Starts it. After any exception, the start is retried with backoff."""
     ended: Callable[[], Awaitable[None]]
-    """Called after it ended, before it is started again or given up."""
+    """Called after it exits, before any restart."""
     held: Callable[[], bool] = lambda: False
-    """Whether it is not to be started yet: a fault keeps it down."""
+    """Returns whether a fault is keeping it down."""
     killed: Callable[[], object] = lambda: None
-    """Called after SIGKILL, where that alone may not end it."""
+    """Called after SIGKILL, in case the signal alone does not end it."""
 
 
 class Unit:
-    """A kept process. `changed` is called whenever its pid changes."""
+    """A supervised process or node. `changed` is called whenever its PID changes."""
 
     def __init__(self, name: str, stop_order: int, hooks: Hooks, changed: Callable[[], None]) -> None:
         self.name = name
         self.stop_order = stop_order
         self.state = State.STARTING
         self.running: Running | None = None
-        """None while it is down: between its end and its next start, too."""
+        """The running process, or None while it is down."""
         self.restarts = 0
-        """Never reset: whoever asks twice sees that it ended in between."""
+        """The restart count. It is never reset, so a poller can detect a restart between two polls."""
         self.exit = ""
-        """How it ended the last time, or why it did not start."""
+        """How it last exited, or why it failed to start."""
         self.started_s = 0.0
         self._hooks = hooks
         self._changed = changed
         self._wanted = True
         self._backoff_s = BACKOFF_FIRST_S
         self._stop_signal = signal.SIGTERM
-        """For what was being started when it was to stop: it gets the signal once it is there."""
+        """The signal to send if `stop` was called while the process was still starting."""
         self._task: asyncio.Task[None] | None = None
 
     @property
@@ -78,17 +77,17 @@ class Unit:
         return self.running.pid if self.running is not None else 0
 
     def begin(self, adopted: Running | None = None) -> None:
-        """Start keeping it; `adopted` already runs."""
+        """Start supervising, taking over the running process `adopted` if given."""
         self.running = adopted
         self._task = background.keep_running(self._keep, self.name)
 
     def send(self, number: signal.Signals) -> None:
-        """To what runs."""
+        """Send a signal to the process, if it is running."""
         if self.running is not None:
             self._signal(self.running, number)
 
     async def stop(self, number: signal.Signals, grace_s: float) -> None:
-        """End it for good: the signal, and SIGKILL after `grace_s`."""
+        """Stop it permanently by sending the signal, followed by SIGKILL after `grace_s`."""
         self._wanted = False
         self._stop_signal = number
         if self._task is None:
@@ -111,7 +110,7 @@ class Unit:
             self._hooks.killed()
 
     async def _keep(self) -> None:
-        """Start it whenever it is down. After a failure in here, the next call goes on with what still runs."""
+        """Restart it whenever it is down. If this fails, the next call resumes with the running process."""
         loop = asyncio.get_running_loop()
         try:
             while self._wanted or self.running is not None:

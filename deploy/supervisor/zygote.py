@@ -1,10 +1,10 @@
-"""Many Python processes started at once: one loads their modules, and each begins as a fork of it.
+"""The zygote, which speeds up cluster startup by importing modules once and forking each Python process.
 
-A cluster's start is bound by a dozen processes that load much the same modules. The zygote, an early fork of the
-supervisor (`head_start`), loads them once, in the order in which they are needed. What it forks is as `python -m
-MODULE` would be: the supervisor's child, in a session of its own, with its own network namespace, log, sockets and
-command line; only its memory is shared with the others as long as nobody writes to it. A node's PID 1 is forked, too,
-and forks its agent and proxy in turn. No thread runs and no event loop was made where a fork begins.
+Startup is dominated by a dozen processes that import mostly the same modules. The zygote, an early fork of the
+supervisor (`head_start`), imports them in the order needed. Each fork behaves like `python -m MODULE`: it is the
+supervisor's child, with its own session, network namespace, log, sockets and command line, and shares only
+copy-on-write memory. A node's PID 1 is forked too, and in turn forks its kubelet and proxy. No thread or event loop
+exists at the time of a fork.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ from argosy.deploy.linux.children import Running, SpawnError
 from argosy.deploy.nodes import boot
 
 ANSWER_S: Final = 30.0
-"""Loading a module may take seconds on a busy machine."""
+"""The timeout for the zygote's response. Importing a module can take seconds on a busy machine."""
 QUIET_S: Final = 0.02
-"""Orders come one by one; after so long a pause the next module is loaded ahead of its own."""
+"""How long to wait for another fork request before preloading the next module."""
 LARGEST: Final = 1 << 16
 MOST_FDS: Final = 16
 BOOT: Final = "argosy.deploy.nodes.boot"
@@ -42,24 +42,25 @@ IN_NODES: Final = ("argosy.node_agent", "argosy.node_agent.proxy", "argosy.node_
 
 
 class Zygote:
-    """The supervisor's end. Its methods block, for one caller after the other."""
+    """The supervisor's handle on the zygote. Its methods block, and concurrent calls are serialized."""
 
     def __init__(self, link: socket.socket, pid: int) -> None:
-        """Of a child of this process that is in `run`, with the other end of `link`."""
+        """Wrap the child `pid`, which is executing `run` with the other end of `link`."""
         self._lock = threading.Lock()
         self._link, self._pid = link, pid
 
     def plan(self, log: str, modules: Sequence[str]) -> None:
-        """Before the first fork: where it prints, and what it loads while nothing is asked of it.
+        """Send the zygote its log file and the modules to preload while idle. Call this before the first fork.
 
-        One that does not hear this refuses the first fork."""
+        Errors are ignored here, because the first fork then fails too.
+        """
         with suppress(OSError), open(log, "ab") as output:
             socket.send_fds(self._link, [json.dumps({"log": log, "ahead": modules}).encode()], [output.fileno()])
 
     def spawn(
         self, arguments: Sequence[str], *, namespace: str, log: str, sockets: Mapping[str, socket.socket]
     ) -> Running:
-        """As `children.spawn`, of a `python -m MODULE FLAG…`. Raises SpawnError, from then on at once."""
+        """Fork a `python -m MODULE FLAG…`, like `children.spawn`. Raises SpawnError, at once if a fork has failed."""
         with ExitStack() as opened:
             try:
                 output = opened.enter_context(open(log, "ab")).fileno()
@@ -72,7 +73,7 @@ class Zygote:
             return self._fork(arguments, [forked.module_of(arguments)], fds, list(sockets), bool(namespace))
 
     def boot(self, spec_file: str, log: int) -> str:
-        """As `argosy.deploy.nodes.node.boot`. Raises SpawnError."""
+        """Boot a node from a fork, like `argosy.deploy.nodes.node.boot`. Raises SpawnError."""
         reader, writer = os.pipe()
         with open(reader, encoding="ascii") as answer:
             try:
@@ -88,7 +89,7 @@ class Zygote:
     def _fork(
         self, arguments: Sequence[str], loads: Sequence[str], fds: Sequence[int], names: Sequence[str], enters: bool
     ) -> Running:
-        """`fds`: standard output, standard error, with `enters` a network namespace, and the sockets of `names`."""
+        """Request a fork. `fds` holds stdout, stderr, a network namespace if `enters`, and the sockets of `names`."""
         order = json.dumps({"arguments": arguments, "loads": loads, "enters": enters}).encode()
         with self._lock:
             try:
@@ -103,7 +104,7 @@ class Zygote:
                 raise SpawnError(f"{forked.module_of(arguments)}: no fork: {error!r}") from None
 
     def close(self) -> None:
-        """What it forked lives on."""
+        """Stop the zygote. The processes that it forked keep running."""
         with self._lock:
             self._end()
 
@@ -123,7 +124,7 @@ def _clear_attribute_cache() -> None:
 
 
 def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
-    """Fork for each order. Returns in what was forked, with its command line; and None when nobody will ask again."""
+    """Fork once per request. Return the command line in each fork, and None in the zygote when the link closes."""
     waiting, pause_s, prepared = deque(modules), 0.0, 0
     while True:
         while waiting and not select.select([link], [], [], pause_s)[0]:
@@ -139,7 +140,7 @@ def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
             continue
         pause_s = QUIET_S
         for module in order["loads"]:
-            # It is run as the main one, and must not be there already.
+            # The module will run as __main__, so it must not be in sys.modules already.
             sys.modules.pop(_load(module), None)
         gc.freeze()
         if len(sys.modules) != prepared:
@@ -164,7 +165,7 @@ def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
 
 
 def _belong_to(log: str, output: int) -> None:
-    """By its log it is known as a process of its cluster, to whoever cleans up."""
+    """Redirect output to the log and show its path in the command line, by which cleanup finds the zygote."""
     os.setsid()
     forked.show([sys.executable, "-m", __name__, "--log-file", log])
     for number in (1, 2):
@@ -174,7 +175,7 @@ def _belong_to(log: str, output: int) -> None:
 
 @functools.cache
 def _load(module: str) -> str:
-    """A library, or what `python -m` runs by that name; gives the name of the module that this comes to."""
+    """Import a module, or the package's `__main__` if it has one, and return the imported name."""
     with without_authorities():
         is_package = hasattr(importlib.import_module(module), "__path__")
         name = f"{module}.__main__" if is_package and importlib.util.find_spec(f"{module}.__main__") else module
@@ -183,7 +184,7 @@ def _load(module: str) -> str:
 
 
 def _fork_orphan() -> int:
-    """The pid of a process whose parent is gone, so that it becomes the supervisor's child; 0 in that process."""
+    """Double-fork, so that the supervisor becomes the parent. Return the new PID, or 0 in the new process."""
     reader, writer = os.pipe()
     between = os.fork()
     if between == 0:
@@ -202,7 +203,7 @@ def _fork_orphan() -> int:
 
 
 def run(link: socket.socket, modules: Sequence[str]) -> NoReturn:
-    """Be the zygote, beginning with `modules`; in what it forks, be that."""
+    """Run the zygote, preloading `modules`. In each fork, run the requested program instead."""
     gc.disable()
     arguments = serve(link, modules)
     if arguments is not None and forked.module_of(arguments) == BOOT:
