@@ -1,7 +1,7 @@
-"""Entry point of the node agent: `python -m argosy.node_agent --node-name … --node-ip … --api-servers …`.
+"""Entry point of the kubelet: `python -m argosy.node_agent --node-name … --node-ip … --api-servers …`.
 
-Runs inside the node's namespaces. SIGTERM ends the agent and no container; SIGPWR, from the node's PID 1, says that
-the node is about to stop: its pods end first.
+It runs inside the node's namespaces. SIGTERM stops the kubelet and leaves containers running. SIGPWR, sent by the
+node's PID 1, announces a node shutdown, so the pods are terminated first.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def _runtime(config: Config, plain: Channel, measured: Channel, cgroups: NodeCgr
 
 
 def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Machine, CriRuntime, NodeCgroups]:
-    """Raises OSError, and ValueError for impossible flags."""
+    """Build a real node's machine. Raises ValueError for invalid flags, or OSError if setup fails."""
     http, metrics = StreamHttp(), AgentMetrics()
     cgroups = NodeCgroups(config.cgroup_root, timed=lambda work: metrics.cgroups.timed(host.clock, work))
     channel = network.dial(config.runtime_endpoint)
@@ -115,7 +115,7 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
 def _managers(
     config: Config, host: Host, network: Http2Network, machine: Machine, cgroups: NodeCgroups
 ) -> ResourceManagers:
-    """Raises ValueError for settings that the machine cannot meet, OSError."""
+    """Build the resource managers. Raises ValueError for settings that the machine cannot meet, or OSError."""
     managers = ResourceManagers(config.root_dir, policies.of_machine(config), machine.runtime, network, host.clock)
     if machine.plugins is not None:
         machine.plugins.handle(device_plugins.TYPE, lambda: managers.devices.plugins)
@@ -174,7 +174,7 @@ async def main(config: Config) -> None:
 
 
 async def _run(agent: NodeAgent, jobs: Sequence[Coroutine[object, object, None]]) -> None:
-    """Until a signal ends the agent, or a job fails."""
+    """Run the jobs until a signal stops the kubelet or a job fails."""
     loop = asyncio.get_running_loop()
     tasks = [background.spawn(job, "kubelet") for job in jobs]
     whole = asyncio.gather(*tasks)
@@ -206,7 +206,7 @@ async def _serve(server: KubeletServer, certificates: NodeCertificates | None) -
 
 if __name__ == "__main__":
     settings = parse(Config, "node_agent", "The node agent: runs the pods that are bound to its node.")
-    be_known_as("kubelet")  # scripts for nodes find its namespaces by `pidof kubelet`
+    be_known_as("kubelet")  # Node scripts find its namespaces with `pidof kubelet`.
     logs.setup(settings.log_level, settings.log_file)
     try:
         uvloop.run(main(settings))

@@ -1,7 +1,8 @@
-"""The node agent: one node's pods, its Node object, its lease and its pod network, in one class.
+"""The kubelet: one class that ties together a node's pods, Node object, lease and pod network.
 
-`NodeAgent(config, host, client, machine).run()` is the whole agent: `__main__` runs it on a real machine, the
-simulator on a hollow one (`hollow/hollow_agent.py`). Ending it ends no container; the next agent adopts them.
+`NodeAgent(config, host, client, machine).run()` runs all of it. `__main__` does so on a real machine, and the
+simulator on a hollow one (`hollow/hollow_agent.py`). Stopping it leaves containers running for the next kubelet to
+adopt.
 """
 
 from __future__ import annotations
@@ -59,14 +60,17 @@ log = logs.get("node_agent.agent")
 RETRY_S = 1.0
 LOG_ROTATION_S = 10.0
 TELL_S = 3.0
-"""An API server that is away holds up no stop for longer."""
+"""The longest that an unavailable API server may delay a node shutdown."""
 
 
 class NodeAgent:
     def __init__(
         self, config: Config, host: Host, client: Client, machine: Machine, informers: Informers | None = None
     ) -> None:
-        """`informers` is given by who runs many of these in one process. Raises ValueError for impossible flags."""
+        """Build the kubelet.
+
+        Pass `informers` to share watches within a process. Raises ValueError for invalid flags.
+        """
         self._stop_periods_s = shutdown.periods(config)
         shutdown.recall_times(machine.stops, machine.metrics)
         self.config = config
@@ -106,7 +110,7 @@ class NodeAgent:
 
     @background.owner
     async def run(self) -> None:
-        """Until cancelled."""
+        """Run all of the kubelet's tasks until cancelled."""
         jobs: list[tuple[str, Coroutine[object, object, None]]] = [
             ("events", self.recorder.run()),
             ("own pods", self._once_registered(self._pod_informer)),
@@ -147,7 +151,7 @@ class NodeAgent:
             await self.objects.close()
 
     async def shut_down(self) -> None:
-        """The node is about to stop: its pods end, while `run` goes on. No grace period: nothing is done."""
+        """Terminate the pods for a node shutdown while `run` continues. Does nothing if the grace period is zero."""
         if not any(self._stop_periods_s):
             return
         machine, start_s = self.machine, self._host.clock.now()
@@ -161,7 +165,7 @@ class NodeAgent:
         await shutdown.end_pods(self.pods.workers, self._stop_periods_s, hands_over=hands_over)
         shutdown.note_times(machine.stops, machine.metrics, start_s, self._host.clock.now())
 
-    # What the pods' workers see
+    # The pod workers' context
 
     def _pod_context(self) -> PodContext:
         machine, config, lookup = self.machine, self.config, self.objects.get
@@ -213,7 +217,7 @@ class NodeAgent:
         )
 
     def _keyrings(self) -> Sequence[Keyring]:
-        """Raises ValueError and OSError for providers that cannot be."""
+        """Return the node's credential sources. Raises ValueError or OSError if the provider config is unusable."""
         if not self.config.image_credential_provider_config:
             return self.machine.keyrings
         from argosy.node_agent.pod.images.providers import Providers
@@ -250,7 +254,9 @@ class NodeAgent:
     # Jobs
 
     async def _once_registered(self, part: AnyInformer | PluginRegistry) -> None:
-        """Lists before the API server answers would only make an informer wait longer for its next try."""
+        """Run `part` after registration. Listing before the API server responds would only lengthen an informer's
+        backoff.
+        """
         await self.registration.registered.wait()
         await part.run()
 
@@ -303,13 +309,13 @@ class NodeAgent:
             await asyncio.gather(*beside, return_exceptions=True)
 
     async def _after_boot(self) -> None:
-        """After a node crash nothing runs, though the runtime may believe it: end every sandbox of before."""
+        """Stop all old sandboxes after a reboot, since the runtime may still believe that they run."""
         runtime = self.machine.runtime
         if self.machine.boots.is_new():
             for sandbox in await runtime.list_sandboxes():
                 await runtime.stop_sandbox(sandbox.id)
                 log.info("stale sandbox ended", pod=f"{sandbox.namespace}/{sandbox.name}", id=sandbox.id[:12])
-            # At once only now: later an address without a sandbox may be one whose sandbox is being made.
+            # Only now is it safe to free them at once. Later, an address may belong to a sandbox being created.
             network = self.machine.network
             network.free(await leaked_addresses(runtime, network))
             self.machine.assignments.node_restarted()
@@ -326,7 +332,9 @@ class NodeAgent:
                 self.registration.look_now()
 
     def _forget_range(self) -> None:
-        """The Node is gone, its range may be another's by now: no pod gets an address before there is a new one."""
+        """Drop the pod CIDRs of the deleted Node, which may be reassigned. Pods get no addresses until there are new
+        ones.
+        """
         self._pod_cidrs = []
 
     def _configure(self, cidrs: list[str]) -> None:
@@ -353,7 +361,7 @@ class NodeAgent:
                 await asyncio.sleep(RETRY_S)
 
     async def _run_upkeep(self) -> None:
-        """Weigh QoS classes, rotate logs, drop objects that nobody uses."""
+        """Periodically update QoS CPU weights, rotate logs and drop unused referenced objects."""
         while True:
             await asyncio.sleep(LOG_ROTATION_S)
             self.objects.keep_only([uid for uid, worker in self.pods.workers.items() if not worker.ended])

@@ -1,8 +1,8 @@
-"""`python -m argosy.node_agent.cleanup`: takes away what a node put into the network that it shares with its machine.
+"""`python -m argosy.node_agent.cleanup` removes a node's network setup from the namespace it shares with its host.
 
-The pod bridge and its links, the routes and the tunnel to other nodes' pods, the proxy's rules of every mode, and the
-port mappings of our pod network. Run when nothing of the node runs any more; the launcher does it for a node without
-a network namespace of its own. Nothing else in the network is touched. Idempotent.
+That covers the pod bridge and its links, the routes and tunnel to other nodes' pods, the proxy's rules in every mode,
+and our pod network's port mappings. Nothing else is touched, and it is idempotent. Run it once the node has fully
+stopped; the launcher does so for nodes without their own network namespace.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ FAMILIES: Final = (("IPv4", "-4", "iptables"), ("IPv6", "-6", "ip6tables"))
 
 
 async def clean() -> list[str]:
-    """Gives the problems there were; what could be removed is."""
+    """Run every cleanup step, continuing after failures, and return the error messages."""
     problems: list[str] = []
     for step in (links(), asyncio.to_thread(tunnel.remove), routes(), rules(), mappings(), accept_chains()):
         try:
@@ -38,7 +38,7 @@ async def clean() -> list[str]:
 
 
 async def links() -> None:
-    """The bridge of our pods, and the ends of their links that hang on it. Raises CommandError."""
+    """Delete the pod bridge and the links attached to it. Raises CommandError on failure."""
     names = [item.split(":")[1].strip().split("@")[0] for item in (await run(["ip", "-o", "link"])).splitlines()]
     if POD_BRIDGE not in names:
         return
@@ -49,7 +49,7 @@ async def links() -> None:
 
 
 async def routes() -> None:
-    """Raises CommandError."""
+    """Delete the routes to other nodes' pods. Raises CommandError on failure."""
     for _, family, _ in FAMILIES:
         shown = await run(["ip", family, "route", "show", "proto", str(PROTOCOL)])
         for line in shown.splitlines():
@@ -58,7 +58,7 @@ async def routes() -> None:
 
 
 async def rules() -> None:
-    """Raises CommandError."""
+    """Remove the proxy's rules and the network policy table. Raises CommandError on failure."""
     await Iptables("IPv4").remove()
     await Iptables("IPv6").remove()
     await Nftables("IPv4").remove()
@@ -72,7 +72,7 @@ async def accept_chains() -> None:
 
 
 async def mappings() -> None:
-    """Raises CommandError."""
+    """Remove our pod network's hostPort mappings. Raises CommandError on failure."""
     for _, _, program in FAMILIES:
         text = without_mappings(await run([f"{program}-save", "-t", "nat"]))
         if text:
@@ -80,9 +80,9 @@ async def mappings() -> None:
 
 
 def without_mappings(saved: str, network: str = NETWORK_NAME) -> str:
-    """`iptables-restore` input that removes the portmap plugin's rules of `network`; empty when there are none.
+    """Return `iptables-restore` input that removes the portmap plugin's rules for `network`, or "" if there are none.
 
-    The chains that all networks of the plugin share go with their last mapping.
+    The chains that the plugin shares between networks are removed with their last mapping.
     """
     ours = re.compile(rf'dnat name: \\?"{re.escape(network)}\\?" id: .* -j (CNI-DN-\S+)')
     flushed: list[str] = []

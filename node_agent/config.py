@@ -1,4 +1,4 @@
-"""The node agent's flags, each with its default."""
+"""The kubelet's command-line flags and their defaults."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ EVICTION_HARD = (
     "imagefs.available<15%",
     "imagefs.inodesFree<5%",
 )
-"""Upstream's (pkg/kubelet/apis/config/v1beta1, `defaults_linux.go`)."""
+"""Upstream's default hard eviction thresholds (pkg/kubelet/apis/config/v1beta1, `defaults_linux.go`)."""
 IDS_PER_POD = 1 << 16
 
 

@@ -1,9 +1,11 @@
-"""PID 1 of a node: reaps, and keeps containerd, the agent and the proxy running.
+"""PID 1 of a node: reaps children and keeps containerd, the kubelet and the proxy running.
 
-Started by `argosy.deploy.nodes.boot` inside a node's namespaces (or by systemd on a machine that is a node), with a
-JSON file that names its services. It imports little, because there is one per node. `/run/argosy/init.json` says what
-runs, for `argosy status`. SIGTERM is an orderly stop: the agent ends the pods, then agent, proxy and containerd end,
-then whatever is left. SIGINT leaves the pods out of it, also while they end.
+It is started by `argosy.deploy.nodes.boot` inside a node's namespaces (or by systemd on a machine that is a node),
+with a JSON file that lists its services. It imports little, because there is one per node. `/run/argosy/init.json`
+lists what is running, for `argosy status`.
+
+SIGTERM shuts down gracefully: the kubelet terminates the pods, then kubelet, proxy and containerd stop, then whatever
+is left. SIGINT skips the pods' termination, or cuts it short.
 """
 
 from __future__ import annotations
@@ -24,17 +26,17 @@ from argosy.host import Clock, RealClock
 BACKOFF_FIRST_S = 0.1
 BACKOFF_LAST_S = 10.0
 STEADY_S = 10.0
-"""A service that ran this long starts over with the shortest back-off."""
+"""A service that ran this long restarts with the shortest backoff."""
 STOP_S = 3.0
 HOUSEKEEPING_S = 30.0
 OOM_SCORE_ADJ = -999
-"""The kubelet's and containerd's own upstream."""
+"""The score that upstream's kubelet and containerd use."""
 SIGNALS = {signal.SIGCHLD, signal.SIGTERM, signal.SIGINT}
 
 
 @dataclass
 class Service:
-    """One supervised process. `stop_order`: lower ones are stopped first."""
+    """One supervised process. Those with a lower `stop_order` are stopped first."""
 
     name: str
     arguments: list[str]
@@ -43,11 +45,11 @@ class Service:
     after: str = ""
     """A file (a socket) to wait for before the first start."""
     hold: str = ""
-    """A file that keeps it from being started as long as it is there: a fault (deploy.chaos)."""
+    """A file whose presence keeps the service from starting, for fault injection (deploy.chaos)."""
     node_stop_s: float = 0.0
-    """When the node is stopped in order it is told so by SIGPWR, first of all, and has so long to end by itself."""
+    """If nonzero, a graceful shutdown first sends the service SIGPWR and waits this long for it to exit."""
     environment: dict[str, str] = field(default_factory=dict)
-    """Its own, beside that of all services."""
+    """Variables added to the environment that all services share."""
     pid: int = 0
     started_s: float = 0.0
     due_s: float = 0.0
@@ -60,7 +62,7 @@ class Service:
 
 
 class Forked(BaseException):
-    """Raised in a process that was forked for a service: what it is to be."""
+    """Raised in a forked child to unwind the stack. It carries the command line of the service to run."""
 
     def __init__(self, arguments: list[str]) -> None:
         self.arguments = arguments
@@ -68,7 +70,8 @@ class Forked(BaseException):
 
 @dataclass
 class Init:
-    """The loop: start what is due, reap, wait for a signal or the next due time."""
+    """The supervisor loop: starts services that are due, reaps children, and waits for a signal or the next
+    deadline."""
 
     services: list[Service]
     environment: dict[str, str]
@@ -76,13 +79,12 @@ class Init:
     status_file: str = NODE_STATUS_FILE
     stopping: bool = False
     hurried: bool = False
-    """By SIGINT."""
+    """Whether SIGINT was received, which skips the pods' termination."""
     forks: bool = False
-    """Python services are forked at their first start, as their modules are loaded already; later they are executed,
-    with the code that there is then."""
+    """Whether to fork Python services on first start, reusing loaded modules. Restarts exec the code then on disk."""
 
     def run(self) -> None:
-        """Until SIGTERM or SIGINT. Raises Forked in a service's process."""
+        """Supervise the services until SIGTERM or SIGINT. Raises Forked in a forked child."""
         signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
         self._report()
         housekeeping_s = self.clock.monotonic() + HOUSEKEEPING_S
@@ -109,7 +111,7 @@ class Init:
         self._reap()
 
     def _start_due(self, now: float) -> bool:
-        """Start what is down and due; True when something waits for its file."""
+        """Start the stopped services that are due. Return whether any is blocked by its `hold` or `after` file."""
         waiting = False
         for service in self.services:
             if service.pid or service.due_s > now:
@@ -205,7 +207,7 @@ class Init:
             os.rename(temporary, self.status_file)
 
     def _end_pods(self) -> None:
-        """By the agent, which is over then."""
+        """Signal the kubelet to terminate the pods, and wait for it to exit."""
         now = self.clock.monotonic()
         deadlines_s = {item.name: now + item.node_stop_s for item in self.services if item.pid and item.node_stop_s}
         told = [item for item in self.services if item.name in deadlines_s and not self.hurried]
@@ -241,9 +243,9 @@ def _say(line: str) -> None:
 
 
 def load(path: str) -> Init:
-    """The services of a file `{"services": [{"name", "arguments", "log", …}], "environment": {…}}`.
+    """Load the services from a file `{"services": [{"name", "arguments", "log", …}], "environment": {…}}`.
 
-    A supervisor that runs on while Argosy is replaced may write what only its own release knows.
+    Unknown fields are ignored, because a supervisor from another release may have written the file.
     """
     with open(path, encoding="utf-8") as file:
         read: dict[str, Any] = json.load(file)
@@ -253,17 +255,17 @@ def load(path: str) -> Init:
 
 
 def protect(path: str = "/proc/self/oom_score_adj") -> None:
-    """Short of memory, the kernel is to end pods first, as this process ends the node.
+    """Lower this process's OOM score, so that the kernel kills pods first. Losing PID 1 would stop the node.
 
-    All services have it from here: containerd lets no container have a lower score than its own, and Guaranteed pods
-    are to have -997. Where the machine forbids it (CAP_SYS_RESOURCE), all stay as they are.
+    All services inherit the score, which matters because containerd gives no container a lower one than its own, and
+    Guaranteed pods need -997. Without CAP_SYS_RESOURCE, nothing changes.
     """
     with contextlib.suppress(OSError), open(path, "w", encoding="ascii") as file:
         file.write(str(OOM_SCORE_ADJ))
 
 
 def keep(init: Init) -> None:
-    """Run it; in a process that it forked, run the service."""
+    """Run the supervisor, or in a forked child, run the service."""
     protect()
     try:
         init.run()

@@ -1,1 +1,1 @@
-"""Device plug-ins: what they offer, and which container has which device."""
+"""Device plugins: the devices they advertise and their allocation to containers."""

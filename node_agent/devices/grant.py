@@ -1,6 +1,7 @@
-"""What a container has of one resource, and the file that remembers it.
+"""A container's allocated devices of one resource, and the checkpoint that records them.
 
-The file is laid out as upstream's `kubelet_internal_checkpoint`, which Multus and others read; it has no checksum.
+The checkpoint has the layout of upstream's `kubelet_internal_checkpoint`, which Multus and others read, but no
+checksum.
 """
 
 from __future__ import annotations
@@ -14,19 +15,19 @@ from argosy.node_agent.topology.hints import Nodes
 from argosy.objects.types import JsonObject
 
 NOWHERE: Final = -1
-"""In the file, the NUMA node of a device without one."""
+"""The NUMA node recorded in the checkpoint for a device that has none."""
 
 
 @dataclass(frozen=True)
 class Grant:
     devices: Mapping[str, Nodes]
-    """By their ids, each with the NUMA nodes that it is near."""
+    """The NUMA nodes of each device, by device ID."""
     answer: bytes | None
-    """The plug-in's ContainerAllocateResponse. None: the node has restarted since, and it is to be asked anew."""
+    """The plugin's ContainerAllocateResponse, or None if the node has rebooted and Allocate must be called again."""
 
 
 Grants = dict[str, dict[str, dict[str, Grant]]]
-"""By pod uid, container name and resource."""
+"""Allocations by pod UID, container name and resource."""
 
 
 def written(grants: Grants, registered: Mapping[str, Iterable[str]]) -> JsonObject:
@@ -46,7 +47,7 @@ def written(grants: Grants, registered: Mapping[str, Iterable[str]]) -> JsonObje
 
 
 def read(state: JsonObject) -> tuple[Grants, list[str]]:
-    """With the resources that were registered. Raises what a damaged state does."""
+    """Parse a checkpoint into allocations and registered resources. Lookup and parse errors propagate."""
     grants: Grants = {}
     for entry in state["Data"]["PodDeviceEntries"] or ():
         devices: dict[str, Nodes] = {}

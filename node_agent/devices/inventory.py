@@ -1,6 +1,6 @@
-"""The devices of one resource, and which of them suit a container; pure.
+"""Pure functions that choose which devices of one resource a container gets.
 
-The order of choice is upstream's (pkg/kubelet/cm/devicemanager), and so are the messages.
+The order of preference and the messages follow upstream (pkg/kubelet/cm/devicemanager).
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ Ids = frozenset[str]
 class Device:
     healthy: bool
     nodes: Nodes = frozenset()
-    """The NUMA nodes that it is near; none where its plug-in does not say."""
+    """The device's NUMA nodes; empty if the plugin reports no topology."""
 
 
 @dataclass(frozen=True)
 class Choice:
-    """`certain` ones, and as many of the `candidates` as it takes, best first."""
+    """A selection of `count` devices: all of `certain`, filled up from `candidates`, best first."""
 
     count: int
     certain: tuple[str, ...]
@@ -33,14 +33,17 @@ class Choice:
         return len(self.certain) < self.count
 
     def settled(self, preferred: Iterable[str] = ()) -> list[str]:
-        """A plug-in's preference counts as far as it names candidates."""
+        """Return the final selection, honouring the plugin's preferred devices where they are candidates."""
         allowed = set(self.candidates)
         liked = [name for name in preferred if name in allowed]
         return list(dict.fromkeys((*self.certain, *liked, *self.candidates)))[: self.count]
 
 
 def choice(resource: str, devices: Mapping[str, Device], free: Ids, reusable: Ids, count: int, hint: Hint) -> Choice:
-    """What the pod's init containers leave, then devices on the hint's nodes, then others. Raises Unexpected."""
+    """Choose devices: first those reusable from init containers, then those on the hint's nodes, then the rest.
+
+    Raises Unexpected if too few healthy devices are available.
+    """
     if not any(device.healthy for device in devices.values()):
         raise Unexpected(f"no healthy devices present; cannot allocate unhealthy devices {resource}")
     certain = tuple(sorted(reusable)[:count])
@@ -57,9 +60,10 @@ def choice(resource: str, devices: Mapping[str, Device], free: Ids, reusable: Id
 
 
 def hints(devices: Mapping[str, Device], free: Ids, reusable: Ids, count: int, machine: Nodes) -> list[Hint] | None:
-    """None where the plug-in does not say where its devices are.
+    """Return the topology hints for `count` devices, or None if the plugin reports no topology.
 
-    Only nodes with such devices are combined: a machine may have dozens of others."""
+    Only NUMA nodes that have such devices are combined, because a machine may have dozens of others.
+    """
     homes = {node for device in devices.values() for node in device.nodes}
     if not homes:
         return None

@@ -1,7 +1,7 @@
-"""The device manager: gives containers the devices of plug-ins, and remembers who has which (KEP-3573).
+"""The device manager, which allocates plugin devices to containers and tracks them (KEP-3573).
 
-A pod gets its devices when it is admitted and keeps them for life, whatever restarts. Only after a restart of the
-node is their plug-in asked again, as what it had set up is gone.
+A pod gets its devices at admission and keeps them across all restarts. Allocate is called again only after a node
+reboot, which loses whatever the plugin had set up.
 """
 
 from __future__ import annotations
@@ -29,18 +29,20 @@ if TYPE_CHECKING:
 
 class DeviceManager:
     def __init__(self, folder: str, network: Network, clock: Clock, changed: Callable[[str], None]) -> None:
-        """`changed` is told the resource whose plug-in or devices have."""
+        """Create the manager. `changed` is called with a resource's name when its plugin or devices change."""
         self.plugins = DevicePlugins(folder, network, clock, changed)
         self._clock = clock
         self.held: Grants = {}
         self.allocations = Histogram(labels=("resource_name",))
-        """Seconds that plug-ins took for Allocate."""
+        """The duration of the plugins' Allocate calls, in seconds."""
 
-    # What the node offers
+    # Node capacity
 
     def offer(self, told: Mapping[str, str]) -> dict[str, tuple[int, int]]:
-        """Capacity and allocatable. A resource whose plug-in stays away has none, and is forgotten once the Node's
-        capacity, `told`, says so."""
+        """Return the capacity and allocatable count of each resource.
+
+        A resource whose plugin has expired reports zero, and is dropped once the Node's capacity (`told`) shows that.
+        """
         found = {}
         for resource, source in list(self.plugins.sources.items()):
             if not self.plugins.has_expired(resource):
@@ -58,7 +60,7 @@ class DeviceManager:
     # Admission
 
     def _asked(self, pod: JsonObject, container: JsonObject | None) -> dict[str, int]:
-        """How many of each plug-in's resource, but for those that a ResourceClaim stands for."""
+        """Return the requested count of each plugin resource, except those backed by a ResourceClaim."""
         claimed = {(item.get("containerName"), item.get("resourceName")) for item in extended_mappings(pod)}
 
         def of(item: JsonObject) -> dict[str, int]:
@@ -72,7 +74,7 @@ class DeviceManager:
         return bool(self._asked(pod, container))
 
     def _supply(self, pod: JsonObject, resource: str) -> tuple[Ids, Ids]:
-        """Healthy devices that nobody has, and those that the pod's init containers leave."""
+        """Return the healthy devices that are free, and those reusable from the pod's init containers."""
         usable = frozenset(self.plugins.sources[resource].usable)
         own = self.held.get(meta.uid(pod), {})
         held = {name: resources[resource].devices for name, resources in own.items() if resource in resources}
@@ -90,7 +92,10 @@ class DeviceManager:
         return {resource: count for resource, count in self._asked(pod, container).items() if resource not in has}
 
     async def assign(self, pod: JsonObject, container: JsonObject, hint: Hint) -> None:
-        """One call at a time. Raises Unexpected."""
+        """Allocate the devices that the container still lacks.
+
+        Calls must not overlap. Raises Unexpected on failure.
+        """
         for resource, count in self.lacking(pod, container).items():
             client, devices = self._client(resource), self.plugins.sources[resource].usable
             ids = await client.settle(inventory.choice(resource, devices, *self._supply(pod, resource), count, hint))
@@ -98,7 +103,7 @@ class DeviceManager:
             self.held.setdefault(meta.uid(pod), {}).setdefault(container["name"], {})[resource] = given
 
     def _client(self, resource: str) -> PluginClient:
-        """Raises Unexpected."""
+        """Return the client of the resource's plugin. Raises Unexpected if it has no usable devices."""
         source = self.plugins.sources.get(resource)
         if source is None or source.client is None or not source.usable:
             raise Unexpected(f"no healthy devices present; cannot allocate unhealthy devices {resource}")
@@ -108,7 +113,7 @@ class DeviceManager:
         with self.allocations.timed(self._clock, resource):
             return await client.allocate(ids)
 
-    # A container's start
+    # Container start
 
     def of_container(self, pod_uid: str, container_name: str) -> dict[str, Grant]:
         return self.held.get(pod_uid, {}).get(container_name, {})
@@ -121,11 +126,11 @@ class DeviceManager:
             resources.update({resource: replace(each, answer=None) for resource, each in resources.items()})
 
     def is_stale(self, pod_uid: str, container_name: str) -> bool:
-        """Whether the node has restarted since it got its devices."""
+        """Return whether the node has rebooted since the container's devices were allocated."""
         return any(each.answer is None for each in self.of_container(pod_uid, container_name).values())
 
     async def renew(self, pod_uid: str, container_name: str) -> None:
-        """Have the same devices allocated anew where they are stale. Raises Unexpected."""
+        """Call Allocate again for the container's stale devices. Raises Unexpected on failure."""
         resources = self.of_container(pod_uid, container_name)
         for resource, each in list(resources.items()):
             if each.answer is None:
@@ -136,20 +141,20 @@ class DeviceManager:
                 resources[resource] = replace(each, answer=await self._allocate(resource, client, list(each.devices)))
 
     async def pre_start(self, pod_uid: str, container_name: str) -> None:
-        """As upstream, a container starts again without that while the plug-in is away. Raises Unexpected."""
+        """Call PreStartContainer, skipping disconnected plugins as upstream does. Raises Unexpected on failure."""
         for resource, each in self.of_container(pod_uid, container_name).items():
             source = self.plugins.sources.get(resource)
             if source is not None and source.client is not None:
                 await source.client.pre_start(each.devices)
 
-    # Telling
+    # Reporting
 
     def holders(self, resource: str) -> list[str]:
-        """Uids of pods."""
+        """Return the UIDs of the pods that hold devices of `resource`."""
         return [uid for uid, pod in self.held.items() if any(resource in resources for resources in pod.values())]
 
     def health(self, pod_uid: str) -> dict[str, list[JsonObject]]:
-        """`allocatedResourcesStatus` by container name."""
+        """Return the pod's `allocatedResourcesStatus` entries by container name."""
 
         def entry(resource: str, each: Grant) -> JsonObject:
             listed = [{"resourceID": name, "health": self._health(resource, name)} for name in sorted(each.devices)]
@@ -168,7 +173,7 @@ class DeviceManager:
         return grant.written(self.held, {resource: each.usable for resource, each in self.plugins.sources.items()})
 
     def restore(self, state: JsonObject) -> None:
-        """Raises what a damaged state does."""
+        """Restore allocations from a checkpoint. Lookup and parse errors propagate if it is corrupt."""
         self.held, resources = grant.read(state)
         for resource in resources:
             self.plugins.expect(resource)

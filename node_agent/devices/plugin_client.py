@@ -1,6 +1,6 @@
-"""The agent's calls to one device plug-in, and what its answers mean for a container.
+"""The gRPC client for one device plugin, and the translation of its responses into container config.
 
-Loaded when the first plug-in shows up: most nodes never need these messages.
+Imported only when the first plugin registers, because most nodes never need these protobuf messages.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ SERVICE: Final = "/v1beta1.DevicePlugin/"
 CALL_S: Final = 30.0
 CONNECT_TRIES: Final = 50
 CONNECT_PAUSE_S: Final = 0.2
-"""A plug-in may register a moment before it listens."""
+"""The delay between connection attempts. A plugin may register just before it starts listening."""
 
 M = TypeVar("M", bound=Message)
 
 
 class PluginClient:
-    """Calls raise Unexpected, with the plug-in's words."""
+    """A client for one device plugin. Failed calls raise Unexpected with the plugin's error message."""
 
     def __init__(self, channel: Channel, endpoint: str) -> None:
         self.endpoint = endpoint
@@ -49,7 +49,7 @@ class PluginClient:
         await self._channel.close()
 
     async def lists(self) -> AsyncIterator[dict[str, Device]]:
-        """All its devices by their ids, whenever it tells them."""
+        """Yield all of the plugin's devices by ID on every ListAndWatch update."""
         try:
             async for message in self._channel.stream(SERVICE + "ListAndWatch", b""):
                 yield {
@@ -60,7 +60,7 @@ class PluginClient:
             raise Unexpected(str(error)) from None
 
     async def settle(self, choice: Choice) -> list[str]:
-        """With the plug-in's preference, if it has one."""
+        """Return the final device selection, using the plugin's preferred allocation if it offers one."""
         if not choice.is_open or not self._options.get_preferred_allocation_available:
             return choice.settled()
         wanted = pb.ContainerPreferredAllocationRequest(
@@ -76,7 +76,7 @@ class PluginClient:
         return choice.settled(name for each in answer.container_responses[:1] for name in each.deviceIDs)
 
     async def allocate(self, ids: Iterable[str]) -> bytes:
-        """Its ContainerAllocateResponse."""
+        """Call Allocate and return the serialized ContainerAllocateResponse."""
         request = pb.AllocateRequest(container_requests=[pb.ContainerAllocateRequest(devices_ids=ids)])
         try:
             answer = await self._ask("Allocate", request, pb.AllocateResponse)
@@ -96,7 +96,7 @@ class PluginClient:
             raise Unexpected(f"device plugin PreStartContainer rpc failed with err: {_said(error)}") from None
 
     async def _ask(self, method: str, request: Message, answer: type[M]) -> M:
-        """Raises RpcError."""
+        """Make a unary call and decode the response. Raises RpcError on failure."""
         received = await self._channel.unary(SERVICE + method, request.SerializeToString(), timeout_s=CALL_S)
         try:
             return answer.FromString(received)
@@ -105,18 +105,21 @@ class PluginClient:
 
 
 def _said(error: RpcError) -> str:
-    """As Go's gRPC writes it, which is what people search for."""
+    """Format the error as Go's gRPC does, since that is the text people search for."""
     return f"rpc error: code = {error.code.name.title().replace('_', '')} desc = {error.message}"
 
 
 def environment(answers: Sequence[bytes]) -> dict[str, str]:
-    """Where two plug-ins say different things, here and below, the first one's holds."""
+    """Return the environment variables from Allocate responses. On a conflict, the first plugin wins."""
     found = map(pb.ContainerAllocateResponse.FromString, reversed(answers))
     return {name: answer.envs[name] for answer in found for name in sorted(answer.envs)}
 
 
 def equipped(config: rt.ContainerConfig, answers: Sequence[bytes]) -> rt.ContainerConfig:
-    """With mounts, device nodes, CDI names and annotations; what the container has already stays."""
+    """Return the config with the plugins' mounts, device nodes, CDI names and annotations added.
+
+    On a conflict, the container's own setting wins, then the first plugin's.
+    """
     mounts = {mount.container_path: mount for mount in config.mounts}
     devices = {device.container_path: device for device in config.devices}
     names, annotations = list(config.cdi_devices), dict(config.annotations)

@@ -1,7 +1,7 @@
-"""The device plug-ins of a node: takes their registrations, and follows what each of them offers.
+"""Accepts device plugin registrations and tracks the devices that each plugin advertises.
 
-One registers by a call to `device-plugins/kubelet.sock`, or by a socket in the folder of all plug-ins. An agent that
-starts removes all sockets in `device-plugins`: that is how the former kind learns that it has to register again.
+A plugin registers by calling `device-plugins/kubelet.sock`, or by placing a socket in the plugin registry. A starting
+kubelet removes all sockets in `device-plugins`, which signals plugins of the first kind to register again.
 """
 
 from __future__ import annotations
@@ -32,30 +32,30 @@ log = logs.get("node_agent.devices.plugins")
 TYPE: Final = "DevicePlugin"
 VERSION: Final = "v1beta1"
 GRACE_S: Final = 300.0
-"""For so long after its plug-in has gone a resource keeps its capacity, though nothing of it is allocatable."""
+"""How long a resource keeps its capacity, with nothing allocatable, after its plugin has gone."""
 
 
 @dataclass
 class Source:
-    """Where one resource comes from."""
+    """The plugin and devices behind one resource."""
 
     devices: dict[str, Device] = field(default_factory=dict)
-    """By id, as the plug-in told them last."""
+    """The devices by ID, as the plugin last reported them."""
     client: PluginClient | None = None
     gone_at: float = 0.0
-    """Monotonic; means nothing while there is a client."""
+    """The monotonic time at which the plugin disconnected. Meaningless while there is a client."""
 
     @property
     def usable(self) -> dict[str, Device]:
-        """The healthy ones, while their plug-in is there."""
+        """The healthy devices, or none while the plugin is disconnected."""
         return {name: device for name, device in self.devices.items() if device.healthy and self.client is not None}
 
 
 class DevicePlugins:
-    """Also the handler of the plug-in type DevicePlugin."""
+    """The node's device plugins. It is also the registry's handler for the plugin type DevicePlugin."""
 
     def __init__(self, folder: str, network: Network, clock: Clock, changed: Callable[[str], None]) -> None:
-        """`changed` is told the resource whose plug-in or devices have."""
+        """Create the set. `changed` is called with a resource's name when its plugin or devices change."""
         self._folder = folder
         self._network = network
         self._clock = clock
@@ -65,7 +65,9 @@ class DevicePlugins:
         self._following: dict[str, asyncio.Task[None]] = {}
 
     def expect(self, resource: str) -> None:
-        """A former agent knew it: pods that ask for it are not to run without, while its plug-in is away."""
+        """Remember a resource from the checkpoint, so that pods do not run without it while its plugin is
+        disconnected.
+        """
         self.sources.setdefault(resource, Source(gone_at=self._clock.monotonic()))
 
     def has_expired(self, resource: str) -> bool:
@@ -73,7 +75,7 @@ class DevicePlugins:
         return source.client is None and self._clock.monotonic() - source.gone_at > GRACE_S
 
     async def run(self) -> None:
-        """Until cancelled. Raises OSError when the socket cannot be made."""
+        """Serve registrations until cancelled. Raises OSError if the socket cannot be created."""
         try:
             os.makedirs(self._folder, mode=0o750, exist_ok=True)
             _remove_sockets(self._folder)
@@ -113,7 +115,7 @@ class DevicePlugins:
             raise PluginError(f'the ResourceName "{plugin.name}" is invalid')
 
     async def register(self, plugin: Plugin) -> None:
-        """It takes the place of an earlier one for the same resource."""
+        """Connect to a plugin, replacing any earlier one for the same resource."""
         from argosy.node_agent.devices.plugin_client import PluginClient
 
         self.registrations[(plugin.name,)] += 1
@@ -140,14 +142,16 @@ class DevicePlugins:
             self._lose(plugin.name, source, "its socket is gone")
 
     async def _follow(self, resource: str, source: Source, client: PluginClient) -> None:
-        """As upstream, a list that has ended is not asked for again: the plug-in has to register anew."""
+        """Track the plugin's device list. As upstream, an ended stream is not reopened: the plugin must register
+        again.
+        """
         try:
             async for source.devices in client.lists():
                 self._changed(resource)
             self._lose(resource, source, "it has ended its list")
         except Unexpected as error:
             self._lose(resource, source, error.cause)
-        except Exception as error:  # Its devices must not stay on offer while nobody follows them.
+        except Exception as error:  # Devices that are no longer tracked must not stay allocatable.
             self._lose(resource, source, message_of(error))
             raise
         finally:

@@ -1,6 +1,7 @@
-"""The claims that drivers may have prepared on this node, and for which pods. It outlives the agent and a crash.
+"""The checkpoint of ResourceClaims that DRA drivers may have prepared on this node, and of their pods.
 
-A claim is written down before its drivers are asked, so that whatever they did is undone in the end.
+It survives kubelet restarts and crashes. A claim is recorded before its drivers are called, so that whatever they did
+is eventually undone.
 """
 
 from __future__ import annotations
@@ -50,7 +51,10 @@ class Checkpoint:
         return [record for record in self.records.values() if pod_uid in record.pod_uids]
 
     def keep(self, record: Record) -> None:
-        """One without pods is removed. Raises ClaimError, and nothing has changed then."""
+        """Save the record, or remove it if it has no pods.
+
+        Raises ClaimError, changing nothing, if the write fails.
+        """
         try:
             self._store.keep(KIND, record.key, asdict(record) if record.pod_uids else None)
         except OSError as error:

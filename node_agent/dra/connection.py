@@ -1,4 +1,4 @@
-"""The calls to one process of a driver."""
+"""The gRPC client for one process of a DRA driver."""
 
 from __future__ import annotations
 
@@ -25,13 +25,13 @@ Outcome = TypeVar("Outcome", pb.NodePrepareResourceResponse, pb.NodeUnprepareRes
 
 
 def _code_name(code: Code) -> str:
-    """As Go writes it."""
+    """Return the status code's name as Go spells it."""
     return {Code.OK: "OK", Code.CANCELLED: "Canceled"}.get(code) or code.name.title().replace("_", "")
 
 
 class Connection:
     def __init__(self, driver: str, service: str, channel: Channel, clock: Clock, calls: Histogram) -> None:
-        """`service` as the driver names it: `v1.DRAPlugin`."""
+        """Create the client. `service` is the name that the driver registered, such as `v1.DRAPlugin`."""
         self.driver = driver
         self.channel = channel
         self.is_reachable = True
@@ -39,19 +39,19 @@ class Connection:
         self._clock, self._calls = clock, calls
 
     async def prepare(self, records: Sequence[Record]) -> dict[str, list[PreparedDevice]]:
-        """By claims' uids. Raises ClaimError."""
+        """Prepare the claims and return their devices by claim UID. Raises ClaimError on failure."""
         method, request = "NodePrepareResources", pb.NodePrepareResourcesRequest(claims=_claims(records))
         answer = await self._call(method, request, pb.NodePrepareResourcesResponse)
         _check(method, records, answer.claims)
         return {uid: [self._device(item) for item in result.devices] for uid, result in answer.claims.items()}
 
     async def unprepare(self, records: Sequence[Record]) -> None:
-        """Raises ClaimError."""
+        """Call NodeUnprepareResources for the claims. Raises ClaimError on failure."""
         method, request = "NodeUnprepareResources", pb.NodeUnprepareResourcesRequest(claims=_claims(records))
         _check(method, records, (await self._call(method, request, pb.NodeUnprepareResourcesResponse)).claims)
 
     async def health(self) -> AsyncIterator[list[tuple[DeviceId, Report, int]]]:
-        """Reports, each with the seconds for which it holds. Raises RpcError."""
+        """Yield batches of health reports, each with its timeout in seconds. Raises RpcError if the stream fails."""
         async for body in self.channel.stream(WATCH_HEALTH, b""):
             try:
                 devices = health_pb.NodeWatchResourcesResponse.FromString(body).devices

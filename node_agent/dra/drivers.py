@@ -1,8 +1,8 @@
-"""The drivers that have registered on this node. One that stays away loses its ResourceSlices, so that no more pods
-come for its devices.
+"""Tracks the DRA drivers registered on this node.
 
-A driver may have two processes while it is updated; the newer one is asked as long as it answers. Drivers are
-remembered on disk: a node that never had one deletes no slices.
+The ResourceSlices of a driver that stays unreachable are deleted, so that no more pods are scheduled for its devices.
+During an update a driver may have two processes; the newer is used while it responds. Drivers are recorded on disk,
+so a node that never had one deletes no slices.
 """
 
 from __future__ import annotations
@@ -37,11 +37,11 @@ KIND: Final = "drivers"
 WIPE_AFTER_S: Final = 30.0
 WATCH_AGAIN_S: Final = 5.0
 SILENCE_S: Final = 1.0
-"""A watch that has not failed by then has reached its driver."""
+"""A health watch that has not failed after this long is assumed to have reached its driver."""
 
 
 class Drivers:
-    """The handler of plug-ins of the type DRAPlugin."""
+    """The registry's handler for the plugin type DRAPlugin."""
 
     def __init__(
         self,
@@ -58,11 +58,11 @@ class Drivers:
         self._node_name, self._network, self._slices, self._store = node_name, network, slices, store
         self._clock, self._calls, self._health, self._came = clock, calls, health, came
         self._connections: dict[tuple[str, str], tuple[Connection, asyncio.Task[None]]] = {}
-        """By driver and endpoint, the newest last; each with its watch."""
+        """The connections by driver and endpoint, newest last, each with its health watch."""
         self._wipes: dict[str, asyncio.Task[None]] = {}
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Schedule cleanup for the recorded drivers that are absent, then run until cancelled."""
         for kept in self._store.load(KIND).values():
             if "name" in kept:
                 self._review(kept["name"])
@@ -76,7 +76,9 @@ class Drivers:
             await asyncio.gather(*tasks, *(each.channel.close() for each, _ in held), return_exceptions=True)
 
     def get(self, driver: str) -> Connection:
-        """Raises ClaimError."""
+        """Return the driver's newest connection, preferring reachable ones. Raises ClaimError if it is not
+        registered.
+        """
         own = self._of(driver)
         if not own:
             raise ClaimError(f"DRA driver {driver} is not registered")
@@ -94,7 +96,7 @@ class Drivers:
             raise PluginError(f"invalid supported gRPC versions of {where}: {detail} here ({', '.join(SERVICES)})")
 
     async def register(self, plugin: Plugin) -> None:
-        from argosy.node_agent.dra.connection import Connection  # with its messages, which most nodes never need
+        from argosy.node_agent.dra.connection import Connection  # Lazy: most nodes never need its messages.
 
         if (plugin.name, plugin.endpoint) in self._connections:
             raise PluginError(f"endpoint {plugin.endpoint} already registered for DRA driver plugin {plugin.name}")
@@ -120,7 +122,7 @@ class Drivers:
         await connection.channel.close()
 
     async def _watch(self, connection: Connection) -> None:
-        """For devices' health. Also of a driver that reports none, the answer tells that it lives."""
+        """Watch device health. Even for a driver that reports none, the response shows whether it is alive."""
         while True:
             silence = asyncio.get_running_loop().call_later(SILENCE_S, self._reached, connection, True)
             try:
@@ -159,7 +161,7 @@ class Drivers:
         log.info("slices of a driver that is gone were deleted", driver=driver)
         del self._wipes[driver]
         if not self._of(driver):
-            with contextlib.suppress(OSError):  # then they are deleted once more
+            with contextlib.suppress(OSError):  # At worst, the slices are deleted again.
                 self._store.keep(KIND, driver, None)
 
 

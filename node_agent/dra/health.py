@@ -1,4 +1,4 @@
-"""What drivers last said of their devices' health. A report that is not renewed in time counts no longer."""
+"""The latest device health reported by DRA drivers. A report expires unless it is renewed in time."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class DeviceHealth:
             self.forget(device)
 
     def status(self, device: PreparedDevice) -> JsonObject:
-        """As a ResourceHealth."""
+        """Return the device's health as a ResourceHealth object."""
         own = (device.driver, device.pool, device.device)
         report = self._reports[own][0] if own in self._reports else Report(UNKNOWN)
         status = {"resourceID": device.cdi_ids[0] if device.cdi_ids else "/".join(own), "health": report.health}

@@ -1,7 +1,7 @@
-"""Has drivers prepare the devices of pods' ResourceClaims, and give them back (upstream: pkg/kubelet/cm/dra).
+"""Calls DRA drivers to prepare and unprepare the devices of pods' ResourceClaims (upstream: pkg/kubelet/cm/dra).
 
-A claim is prepared for the first of its pods on this node, and unprepared after the last. That it is prepared is not
-kept on disk: after a restart drivers are asked again for a new sandbox, as the machine may have lost what they did.
+A claim is prepared for its first pod on this node and unprepared after its last. The prepared state is not persisted:
+after a restart, drivers are called again for a new sandbox, because the machine may have lost what they set up.
 """
 
 from __future__ import annotations
@@ -39,13 +39,13 @@ class DraManager(Claims):
         metrics: AgentMetrics,
         wake: Callable[[str], None],
     ) -> None:
-        """`wake` has a pod looked at again, by its uid."""
+        """Create the manager. `wake` triggers a sync of the pod with the given UID."""
         self._claims, self._clock, self._metrics, self._wake = client.resourceclaims, clock, metrics, wake
         self._checkpoint = Checkpoint(store)
         self._prepared: set[str] = set()
-        """Claims by their keys."""
+        """The keys of the prepared claims."""
         self._waiting: set[str] = set()
-        """Pods whose last attempt failed."""
+        """The UIDs of pods whose last attempt failed."""
         self._locks: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
         self._health = DeviceHealth(self._health_changed)
         self.drivers = Drivers(
@@ -67,13 +67,13 @@ class DraManager(Claims):
         with self._attempt(meta.uid(pod), "Prepare"):
             wanted = await self._fetch(pod)
             for driver in {driver for record in wanted for driver in record.drivers}:
-                self.drivers.get(driver)  # nothing is written down that nobody could undo
+                self.drivers.get(driver)  # Never checkpoint a claim that no driver could unprepare.
             async with self._holding(wanted):
                 records = [self._note(record, meta.uid(pod)) for record in wanted]
                 await self._prepare([record for record in records if record.key not in self._prepared])
 
     async def _fetch(self, pod: JsonObject) -> list[Record]:
-        """Raises ClaimError."""
+        """Fetch the pod's claims. Raises ClaimError if one is missing or the pod may not use it."""
         wanted = list(claims.entries(pod))
         if name := claims.extended_claim(pod):
             wanted.append(claims.Entry("", name))
@@ -95,7 +95,7 @@ class DraManager(Claims):
         return list(records.values())
 
     def _note(self, wanted: Record, pod_uid: str) -> Record:
-        """Raises ClaimError."""
+        """Add the pod to the claim's checkpoint. Raises ClaimError on a UID conflict or a failed write."""
         record = self._checkpoint.records.get(wanted.key, wanted)
         if record.uid != wanted.uid:
             old = f"old ResourceClaim with same name {record.name} and different UID {record.uid}"
@@ -132,7 +132,7 @@ class DraManager(Claims):
 
     @contextlib.asynccontextmanager
     async def _holding(self, records: Iterable[Record]) -> AsyncIterator[None]:
-        """No pod joins a claim that is being unprepared."""
+        """Lock the claims, so that no pod joins one that is being unprepared."""
         async with contextlib.AsyncExitStack() as stack:
             for key in sorted(record.key for record in records):
                 await stack.enter_async_context(self._locks.setdefault(key, asyncio.Lock()))
@@ -165,7 +165,7 @@ class DraManager(Claims):
         records = self._checkpoint.records.values()
         return Counter((driver,) for record in records for driver in ("<any>", *record.drivers))
 
-    # What containers have
+    # Containers' devices
 
     def of_container(self, pod: JsonObject, container: JsonObject) -> Sequence[PreparedClaim]:
         requests: dict[str, list[str]] = {}
@@ -216,7 +216,10 @@ def _by_driver(records: Sequence[Record]) -> Iterator[tuple[str, list[Record]]]:
 
 
 def _uses(pod: JsonObject, container: JsonObject) -> Iterator[tuple[str, str, str]]:
-    """The pod's name for a claim (none for extended resources), the claim's own, and a request (none for all)."""
+    """Yield (name in the pod spec, claim name, request) for each claim that the container uses.
+
+    The first is empty for extended resources. An empty request means all requests.
+    """
     if not claims.has_claims(pod):
         return
     names = {entry.name: entry.claim for entry in claims.entries(pod)}

@@ -1,8 +1,8 @@
-"""Keeps a node from running out of memory, disk or processes: deletes what nobody uses, then ends pods.
+"""Keeps a node from running out of memory, disk or PIDs by reclaiming unused resources, then evicting pods.
 
-Upstream's eviction manager and image collection (pkg/kubelet/eviction/eviction_manager.go, pkg/kubelet/images). The
-decisions are `pressure`, `ranking` and `image_gc`; this measures, deletes and tells. `NodeAgent` runs it beside the
-workers.
+Implements upstream's eviction manager and image garbage collection (pkg/kubelet/eviction/eviction_manager.go,
+pkg/kubelet/images). The decisions are made in `pressure`, `ranking` and `image_gc`; this module measures, deletes and
+reports. `NodeAgent` runs it alongside the pod workers.
 """
 
 from __future__ import annotations
@@ -36,13 +36,13 @@ from argosy.objects.types import JsonObject
 log = logs.get("node_agent.eviction.eviction_manager")
 
 CLEANUP_S = 30.0
-"""How long an ended pod has to free what it took before the next one goes."""
+"""How long to wait for an evicted pod to release its resources before evicting the next."""
 CLEANUP_POLL_S = 0.5
 
 
 class EvictionManager:
     def __init__(self, config: Config, context: PodContext, registration: Registration, facts: Facts) -> None:
-        """Raises ValueError for thresholds that cannot be."""
+        """Create the manager. Raises ValueError for invalid thresholds."""
         self._config = config
         self._context = context
         self._registration = registration
@@ -57,7 +57,7 @@ class EvictionManager:
         self._collected_s = context.host.clock.monotonic()
 
     async def run(self, workers: Mapping[str, PodWorker]) -> None:
-        """Until cancelled."""
+        """Monitor the thresholds and collect images until cancelled."""
         while True:
             await asyncio.sleep(self._config.eviction_monitoring_period_s)
             try:
@@ -71,9 +71,9 @@ class EvictionManager:
                 log.warning("shortages cannot be judged", error=error)
 
     async def look(self, workers: Collection[PodWorker]) -> PodWorker | None:
-        """Measure; where the node is short, free what can be freed, else end one pod, which is given.
+        """Check the thresholds and reclaim resources. If that is not enough, evict one pod and return its worker.
 
-        Raises RuntimeFailure, OSError.
+        Raises RuntimeFailure or OSError if measuring or reclaiming fails.
         """
         clock = self._context.host.clock
         short = self._short()
@@ -152,7 +152,7 @@ class EvictionManager:
     # Images
 
     async def _collect_images(self, workers: Collection[PodWorker]) -> None:
-        """Now and then, before the node is short."""
+        """Collect unused images once per GC period, before the node comes under disk pressure."""
         now_s = self._context.host.clock.monotonic()
         if now_s - self._collected_s < self._config.image_gc_period_s:
             return
@@ -168,7 +168,7 @@ class EvictionManager:
             self._context.recorder.event(self._registration.reference(), "Warning", "FreeDiskSpaceFailed", message)
 
     async def _delete_images(self, workers: Collection[PodWorker], wanted: int | None) -> int:
-        """Remember what is used; delete unused images, all or enough to free `wanted` bytes. Gives what they took."""
+        """Record image use, delete unused images to free `wanted` bytes (all if None), and return the bytes freed."""
         now_s = self._context.host.clock.monotonic()
         records = self._context.images.records
         pulled = records.ids()
@@ -181,7 +181,7 @@ class EvictionManager:
         freed = 0
         for image in found if wanted is None else image_gc.enough(found, wanted):
             if image_gc.is_used(image, in_use(workers)):
-                continue  # by a pod that came meanwhile
+                continue  # A pod that uses it arrived in the meantime.
             log.info("unused image is deleted", image=image.id, names=",".join(image.tags), bytes=image.size_bytes)
             await self._context.runtime.remove_image(image.id)
             freed += image.size_bytes
@@ -189,7 +189,7 @@ class EvictionManager:
 
 
 def in_use(workers: Iterable[PodWorker]) -> set[str]:
-    """Ids, tags and digests of images that pods of this node have or want."""
+    """Return the IDs, tags and digests of the images that this node's pods use or need."""
     result: set[str] = set()
     for worker in workers:
         if worker.ended:

@@ -1,7 +1,8 @@
-"""Which images a node deletes when its disk fills up: pure, but for what it remembers of when images were used.
+"""Chooses the images to delete when a node's disk fills up. It does no I/O, and only tracks when images were used.
 
-Upstream's rules (pkg/kubelet/images/image_gc_manager.go): from `high_percent` of the disk in use on, images that no
-container uses go, the longest unused first, until `low_percent`; an image that is younger than `min_age_s` stays.
+The rules are upstream's (pkg/kubelet/images/image_gc_manager.go): once disk usage reaches `high_percent`, unused
+images are deleted, least recently used first, until it falls to `low_percent`. Images younger than `min_age_s` are
+kept.
 """
 
 from __future__ import annotations
@@ -29,10 +30,13 @@ class ImageRecords:
     has_looked: bool = False
 
     def seen(self, images: Iterable[Image], used: Iterable[str], now_s: float) -> None:
-        """`used`: ids, tags and digests that containers refer to."""
+        """Record the images present and their use.
+
+        `used` holds the IDs, tags and digests that containers refer to.
+        """
         names = set(used)
         there = {image.id: image for image in images}
-        # What is there at the first look may be of any age.
+        # Images found by the first scan may be of any age.
         first_s = now_s if self.has_looked else -math.inf
         self.records = {id_: self.records.get(id_) or _Record(first_s, 0.0) for id_ in there}
         self.has_looked = True
@@ -43,7 +47,7 @@ class ImageRecords:
     def find_unused(
         self, images: Iterable[Image], used: Iterable[str], pinned: Iterable[str], now_s: float, min_age_s: float
     ) -> list[Image]:
-        """What may go, the longest unused first, of those the oldest."""
+        """Return the images that may be deleted: least recently used first, then oldest first."""
         names, kept = set(used), set(pinned)
         found = [
             image
@@ -62,7 +66,7 @@ def is_used(image: Image, names: set[str]) -> bool:
 
 
 def to_free(level: Level, high_percent: float, low_percent: float) -> int:
-    """Bytes to free, 0 below the high threshold."""
+    """Return the number of bytes to free, which is 0 below the high threshold."""
     if level.capacity <= 0:
         return 0
     used = level.capacity - level.available
@@ -72,7 +76,7 @@ def to_free(level: Level, high_percent: float, low_percent: float) -> int:
 
 
 def enough(images: Sequence[Image], wanted_bytes: int) -> list[Image]:
-    """As many of them, in this order, as free so much."""
+    """Return the shortest prefix of `images` that frees `wanted_bytes`, or all of them if none does."""
     result: list[Image] = []
     freed = 0
     for image in images:
@@ -84,7 +88,7 @@ def enough(images: Sequence[Image], wanted_bytes: int) -> list[Image]:
 
 
 def too_little(level: Level, freed_bytes: int) -> str:
-    """What is said when deleting images did not free enough."""
+    """Return the event message for a garbage collection that freed too little."""
     size, units = float(level.capacity), ["B", "KiB", "MiB", "GiB", "TiB"]
     while size >= 1024 and len(units) > 1:
         size, units = size / 1024, units[1:]
@@ -97,7 +101,7 @@ def too_little(level: Level, freed_bytes: int) -> str:
 
 
 def check(config: Config) -> None:
-    """Raises ValueError for flags that cannot be."""
+    """Validate the image GC flags. Raises ValueError if one is out of range."""
     high, low = config.image_gc_high_threshold, config.image_gc_low_threshold
     if config.minimum_image_ttl_s < 0:
         raise ValueError(f"--minimum-image-ttl-s {config.minimum_image_ttl_s:g}: an age is not negative")

@@ -1,6 +1,6 @@
-"""Which pod goes first when the node runs short, and what its status then says: pure.
+"""Pure functions that rank pods for node-pressure eviction and build the eviction messages.
 
-The order and the messages are upstream's (pkg/kubelet/eviction, `helpers.go`). `EvictionManager` acts on them.
+The order and the messages follow upstream (pkg/kubelet/eviction, `helpers.go`). `EvictionManager` acts on them.
 """
 
 from __future__ import annotations
@@ -18,21 +18,21 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class PodConsumption:
-    """What a pod takes, by container where it is a container's."""
+    """A pod's resource usage. Memory and disk are in bytes by container name."""
 
     memory: Mapping[str, int] = field(default_factory=dict)
     disk: Mapping[str, int] = field(default_factory=dict)
-    """Writable layers and logs."""
+    """The bytes in writable layers and logs."""
     volumes: int = 0
-    """Bytes of its volumes on disk."""
+    """The bytes that the pod's volumes use on disk."""
     processes: int = 0
 
 
 def rank(pods: Iterable[JsonObject], usage: Mapping[str, PodConsumption], signal: str) -> list[JsonObject]:
-    """Who goes first: pods beyond their requests, then by priority, then by how far they are beyond them.
+    """Return non-critical pods in eviction order: those above their requests, then by priority, then by excess.
 
-    `usage` is by pod uid; a pod of which nothing is known goes first. Nobody requests process numbers: for those it
-    goes by priority, then by how many a pod holds.
+    `usage` is keyed by pod UID; a pod without usage data comes first. PIDs cannot be requested, so for PID pressure
+    the order is by priority, then by process count.
     """
     resource = SIGNALS[signal]
 
@@ -50,7 +50,7 @@ def rank(pods: Iterable[JsonObject], usage: Mapping[str, PodConsumption], signal
 
 
 def eviction_message(pod: JsonObject, used: PodConsumption | None, short: Threshold, level: Level) -> str:
-    """Why a pod was ended, as its status and event say it."""
+    """Return the eviction message for the pod's status and event."""
     resource = SIGNALS[short.signal]
     binary = resource in ("memory", "ephemeral-storage")
     threshold, available = short.value(level), level.available
@@ -65,7 +65,7 @@ def eviction_message(pod: JsonObject, used: PodConsumption | None, short: Thresh
 
 
 def eviction_annotations(pod: JsonObject, used: PodConsumption | None, short: Threshold) -> dict[str, str]:
-    """The same for programs, on its event."""
+    """Return the machine-readable annotations for the eviction event."""
     resource = SIGNALS[short.signal]
     result, containers = {"starved_resource": resource}, {}
     for what, name, using, _ in _excesses(pod, used, resource):
@@ -79,8 +79,10 @@ def eviction_annotations(pod: JsonObject, used: PodConsumption | None, short: Th
 
 
 def _excesses(pod: JsonObject, used: PodConsumption | None, resource: str) -> Iterator[tuple[str, str, int, int]]:
-    """(Pod or Container, its name, bytes used, bytes requested): a pod with a request of its own, and containers
-    that use more than theirs."""
+    """Yield ("Pod" or "Container", name, bytes used, bytes requested) for the eviction message.
+
+    This covers a pod with a pod-level memory request, and each container that exceeds its request.
+    """
     if used is None:
         return
     own = amount(meta.spec(pod), "requests", resource)
@@ -105,12 +107,12 @@ def _request(pod: JsonObject, resource: str) -> int:
 
 
 class ThresholdTimes:
-    """Since when each threshold is met, for those with a grace period."""
+    """Tracks how long each threshold has been met, to apply grace periods."""
 
     def __init__(self) -> None:
         self._since_s: dict[Threshold, float] = {}
 
     def due(self, short: Sequence[Threshold], now_s: float) -> list[Threshold]:
-        """Those that have been met for long enough."""
+        """Return the thresholds that have been met for their whole grace period."""
         self._since_s = {item: self._since_s.get(item, now_s) for item in short}
         return [item for item in short if now_s - self._since_s[item] >= item.grace_s]

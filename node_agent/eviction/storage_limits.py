@@ -1,7 +1,7 @@
-"""Ends pods that use more of the node's disk than they may: emptyDir sizes and ephemeral-storage limits.
+"""Evicts pods that exceed an emptyDir size limit or an ephemeral-storage limit.
 
-Upstream's rules and messages (pkg/kubelet/eviction, `localStorageEviction`); a volume in memory is bounded by its
-mount and not looked at here. `NodeAgent` runs the `StorageLimits` beside the pods' workers.
+The rules and messages follow upstream (pkg/kubelet/eviction, `localStorageEviction`). Memory-backed volumes are
+limited by their mount and are not checked here. `NodeAgent` runs `StorageLimits` alongside the pod workers.
 """
 
 from __future__ import annotations
@@ -29,16 +29,16 @@ STORAGE = "ephemeral-storage"
 
 @dataclass(frozen=True)
 class StorageUsage:
-    """Bytes on the node's disk."""
+    """A pod's usage of the node's disk, in bytes."""
 
     volumes: Mapping[str, int] = field(default_factory=dict)
-    """Of emptyDirs, by volume name."""
+    """The usage of emptyDirs, by volume name."""
     containers: Mapping[str, int] = field(default_factory=dict)
-    """Writable layer and logs, by container name."""
+    """The usage of the writable layer and logs, by container name."""
 
 
 def sized_volumes(pod: JsonObject) -> dict[str, str]:
-    """The limits of emptyDirs on disk, by volume name."""
+    """Return the size limits of the pod's disk-backed emptyDirs, by volume name."""
     found: dict[str, str] = {}
     for volume in meta.spec(pod).get("volumes") or []:
         source = volume.get("emptyDir") or {}
@@ -48,13 +48,13 @@ def sized_volumes(pod: JsonObject) -> dict[str, str]:
 
 
 def storage_limits(pod: JsonObject) -> dict[str, quantity.Quantity]:
-    """The ephemeral-storage limits of containers, by name."""
+    """Return the ephemeral-storage limits by container name."""
     found = {str(item["name"]): amount(item, "limits", STORAGE) for item in all_containers(pod)}
     return {name: limit for name, limit in found.items() if limit is not None and limit.nano > 0}
 
 
 def overuse(pod: JsonObject, usage: StorageUsage) -> tuple[str, str]:
-    """(upstream's signal, why the pod must go); both empty when it may stay."""
+    """Return upstream's signal name and the eviction message, or two empty strings if the pod is within limits."""
     for name, limit in sized_volumes(pod).items():
         if 0 < quantity.value(limit) < usage.volumes.get(name, 0):
             return "emptydirfs.limit", f'Usage of EmptyDir volume "{name}" exceeds the limit "{limit}". '
@@ -79,7 +79,7 @@ class StorageLimits:
         self._context = context
 
     async def run(self, workers: Mapping[str, PodWorker]) -> None:
-        """Until cancelled."""
+        """Check the limits periodically until cancelled."""
         while True:
             await asyncio.sleep(PERIOD_S)
             try:
@@ -88,7 +88,7 @@ class StorageLimits:
                 log.warning("disk usage cannot be told", error=error)
 
     async def look(self, workers: Iterable[PodWorker]) -> None:
-        """Measure the pods that have limits, and end those that are beyond. Raises RuntimeFailure and OSError."""
+        """Evict the pods that exceed their limits. Raises RuntimeFailure or OSError if measuring fails."""
         bounded = [
             worker
             for worker in workers

@@ -1,11 +1,10 @@
-"""A node that is not there: the whole agent on a fake runtime, for the simulator and for scale tests.
+"""A hollow node: the complete kubelet on a fake runtime, for the simulator and for scale tests.
 
-    runtime = FakeRuntime(host, images=["busybox:1"])
-    agent = hollow_agent("node-1", "10.77.3.1", host, client, runtime)
-    await agent.run()
+Create a `FakeRuntime(host, images=["busybox:1"])`, then await `hollow_agent("node-1", "10.77.3.1", host, client,
+runtime).run()`.
 
-Nothing in it touches a file, a socket, a thread or real time. Probes succeed, unless the pod's annotation
-`fake.argosy.dev/ready`, `…/live` or `…/started` is "false".
+It uses no files, sockets, threads or real time. Probes succeed unless the pod's annotation `fake.argosy.dev/ready`,
+`…/live` or `…/started` is "false".
 """
 
 from __future__ import annotations
@@ -32,25 +31,28 @@ from argosy.wire.http import MemoryHttp
 
 
 class NoVolumes:
-    """Mounts nothing. An emptyDir holds what annotation `fake.argosy.dev/uses-bytes.VOLUME` says."""
+    """Fake volumes that mount nothing.
+
+    The annotation `fake.argosy.dev/uses-bytes.VOLUME` sets an emptyDir's usage.
+    """
 
     def __init__(self, source: ObjectSource, links: NodeLinks) -> None:
         self._source = source
 
     async def run(self) -> None:
-        """There are no drivers."""
+        """Do nothing, since there are no drivers."""
 
     async def measure(self) -> None:
-        """There are no drivers."""
+        """Do nothing, since there are no drivers."""
 
     async def release(self, pod_uid: str, warn: Warn) -> None:
-        """There are no drivers."""
+        """Do nothing, since there are no drivers."""
 
     def devices(self, pod: JsonObject, container: JsonObject) -> list[Device]:
         return []
 
     async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
-        """Nothing is mounted. Annotation `fake.argosy.dev/volumes` = fail or stale makes it fail so."""
+        """Mount nothing. Raises VolumeError if the annotation `fake.argosy.dev/volumes` is `fail` or `stale`."""
         outcome = meta.annotations(pod).get(PREFIX + "volumes")
         if outcome:
             raise VolumeError("v", "told to fail", stale=outcome == "stale")
@@ -59,10 +61,10 @@ class NoVolumes:
         return []
 
     def mount_image(self, pod: JsonObject, name: str, files: FileSystem) -> None:
-        """Nothing is mounted."""
+        """Do nothing, since hollow nodes mount nothing."""
 
     async def reach(self, pod: JsonObject, container: JsonObject) -> None:
-        """All are here."""
+        """Do nothing, since all volumes are already available."""
 
     def mounts(self, pod: JsonObject, container: JsonObject, env: Mapping[str, str]) -> list[Mount]:
         return []
@@ -82,7 +84,7 @@ class NoVolumes:
         return None
 
     async def tear_down(self, pod_uid: str) -> None:
-        """Nothing was mounted."""
+        """Do nothing, since nothing was mounted."""
 
     def pod_uids(self) -> list[str]:
         return []
@@ -90,7 +92,7 @@ class NoVolumes:
 
 class NoFiles:
     def __init__(self, kept: dict[str, JsonObject]) -> None:
-        """`kept` outlives the agent, as a disk would."""
+        """Store allocations in `kept`, which outlives the kubelet as a disk would."""
         self._kept = kept
 
     def allocation(self, uid: str) -> JsonObject | None:
@@ -114,7 +116,7 @@ class NoFiles:
         return -1
 
     def link_log(self, pod: JsonObject, container_name: str, container_id: str, log_path: str) -> None:
-        """There is no log."""
+        """Do nothing, since there are no logs."""
 
     def log_bytes(self, pod: JsonObject, container_name: str) -> int:
         return 0
@@ -126,13 +128,13 @@ class NoFiles:
         return Dns()
 
     def forget_attempt(self, pod: JsonObject, container_name: str, attempt: int) -> None:
-        """There is no log."""
+        """Do nothing, since there are no logs."""
 
     def remove(self, uid: str) -> None:
         self._kept.pop(uid, None)
 
     def sweep(self) -> None:
-        """There are no logs."""
+        """Do nothing, since there are no logs."""
 
     def pod_uids(self) -> list[str]:
         return []
@@ -143,7 +145,7 @@ class NoCgroups:
         return f"/kubepods/{qos.lower()}/pod{pod_uid}"
 
     def make(self, pod_uid: str, qos: str, limits: PodLimits) -> None:
-        """There are none."""
+        """Do nothing, since there are no cgroups."""
 
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
         return 0
@@ -152,16 +154,16 @@ class NoCgroups:
         return 0
 
     def weigh(self, burstable_milli: int) -> None:
-        """There are none."""
+        """Do nothing, since there are no cgroups."""
 
     def pids(self, pod_uid: str, container_id: str = "") -> list[int]:
         return []
 
     def kill(self, pod_uid: str, container_id: str = "") -> None:
-        """There are none."""
+        """Do nothing, since there are no cgroups."""
 
     def remove(self, pod_uid: str) -> None:
-        """There are none."""
+        """Do nothing, since there are no cgroups."""
 
     def pod_uids(self) -> list[str]:
         return []
@@ -171,7 +173,7 @@ class HollowFacts:
     def __init__(self, cpus: float, memory_bytes: int) -> None:
         self._capacity = Capacity(cpus, memory_bytes, 100 << 30)
         self.levels: dict[str, Level] = {}
-        """Tests set them."""
+        """The levels of the eviction signals, set by tests."""
 
     def capacity(self) -> Capacity:
         return self._capacity
@@ -190,7 +192,7 @@ class HollowFacts:
 
 
 class HollowNetwork:
-    """Every pod address is reachable; the pod range goes to the fake runtime."""
+    """A fake pod network that passes the pod CIDRs to the fake runtime. Every pod address is reachable."""
 
     def __init__(self, runtime: FakeRuntime) -> None:
         self._runtime = runtime
@@ -199,7 +201,7 @@ class HollowNetwork:
         self._runtime.set_pod_cidr(*pod_cidrs)
 
     def follow_tunnel(self) -> None:
-        """It has none."""
+        """Do nothing, since there is no tunnel."""
 
     def held(self) -> Mapping[str, str]:
         return self._runtime.held
@@ -210,7 +212,7 @@ class HollowNetwork:
 
 
 class HollowProber:
-    """Success, unless the pod's annotations say otherwise; asked anew each time, so a test may change them."""
+    """A prober that succeeds unless an annotation says otherwise. Tests may change annotations between probes."""
 
     def __init__(self, agent: Sequence[NodeAgent]) -> None:
         self._agent = agent
@@ -253,7 +255,7 @@ def hollow_agent(
     informers: Informers | None = None,
     manifests: Sequence[Source] | None = None,
 ) -> NodeAgent:
-    """One hollow node's agent. `runtime` outlives it: hand it to the next agent after a crash of this one."""
+    """Build a hollow node's kubelet. To simulate a kubelet crash, pass the same `runtime` to the next one."""
     agents: list[NodeAgent] = []
     machine = Machine(
         runtime=runtime,

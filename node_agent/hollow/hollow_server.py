@@ -1,9 +1,7 @@
-"""The kubelet's API of all hollow nodes of a process, on one socket: which node is meant is the address that was
-dialled.
+"""Serves the kubelet API of all hollow nodes in a process on one socket. The destination address selects the node.
 
-Their addresses are routed to this network namespace as a whole, so none is on a link. Metrics, statistics and pods
-are answered, for collectors that go from node to node; there are no logs, and nothing to run a command in. Containers
-that only pretend use nothing, and that is what is told.
+The nodes' addresses are routed to this network namespace as a block, so none is assigned to an interface. Metrics and
+pods are served for collectors that scrape every node; logs and exec are not. Fake containers report zero usage.
 """
 
 from __future__ import annotations
@@ -33,14 +31,14 @@ from argosy.node_agent.network.command import CommandError, run
 log = logs.get("node_agent.hollow.hollow_server")
 
 NODE_CONNECTIONS: Final = 5
-"""Collectors keep theirs: the metrics server one to each node, Prometheus one for each path."""
+"""Connections allowed per node. Collectors keep theirs open: metrics-server one per node, Prometheus one per path."""
 NOTHING: Final = GroupUsage(0, 0, 0, 0, 0, 0, 0, 0, 0)
 Agents = Callable[[str], tuple[str, NodeAgent | None]]
-"""A node's name by its address, and its agent while it has power. Raises KeyError."""
+"""Maps an address to the node's name and its kubelet (None if powered off). Raises KeyError for unknown addresses."""
 
 
 async def take_addresses(first: str, count: int) -> None:
-    """Have this network namespace answer for `count` addresses from `first` on. Raises CommandError."""
+    """Route `count` addresses starting at `first` to this network namespace. Raises CommandError on failure."""
     begin = ipaddress.ip_address(first)
     for block in ipaddress.summarize_address_range(begin, begin + count - 1):
         await run(["ip", "route", "replace", "local", str(block), "dev", "lo"])
@@ -48,7 +46,7 @@ async def take_addresses(first: str, count: int) -> None:
 
 @dataclass(frozen=True)
 class AddressBlock:
-    """One address a node."""
+    """A range of consecutive addresses, one per node."""
 
     first: str
     count: int
@@ -69,12 +67,12 @@ class HollowServer:
         self._client = client
         self._clock = clock
         self._access: dict[str, Access] = {}
-        """Of the nodes that were asked."""
+        """The access checkers of the nodes that have received a request, by node name."""
         listen = f"[::]:{port}" if ":" in addresses.first else f"0.0.0.0:{port}"
         self.server = StatusServer(listen, self.answer, tls, MAX_CONNECTIONS + NODE_CONNECTIONS * addresses.count)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Route the nodes' addresses here and serve until cancelled."""
         try:
             await take_addresses(self._addresses.first, self._addresses.count)
         except CommandError as error:
@@ -134,7 +132,7 @@ def pretended(agent: NodeAgent, clock: Clock) -> Usages:
 
 
 def by_address(first: str, nodes: Mapping[int, tuple[str, Callable[[], NodeAgent | None]]]) -> Agents:
-    """`nodes` by their number from 0: each has the address that is as far from the first."""
+    """Return a lookup of nodes by address. The keys of `nodes` are offsets from the address `first`."""
     begin = int(ipaddress.ip_address(first))
 
     def find(address: str) -> tuple[str, NodeAgent | None]:

@@ -1,12 +1,11 @@
 """Entry point of the hollow nodes: `python -m argosy.node_agent.hollow.nodes --count 1000 --api-servers …`.
 
-Each is a whole node agent on a runtime that only pretends (`hollow_agent.py`), so nodes register, renew leases, take
-pods, probe and evict as real ones do, and a thousand of them fit into one process. They share its watches and its
-identity.
+Each node is a complete kubelet on a fake runtime (`hollow_agent.py`), so it registers, renews its lease, runs pods,
+probes and evicts like a real one. A thousand fit into one process and share its watches and credentials.
 
-Pods run until they are stopped; init containers, and the containers of pods that are not always restarted, as Jobs'
-are not, end well after `--job-s`. Annotations of a pod say otherwise (`FakeRuntime`). A Node with the annotation
-`fake.argosy.dev/down: "true"` has no power.
+Pods run until they are stopped. Init containers, and containers of pods whose restart policy is not Always (as in
+Jobs), exit successfully after `--job-s`. Pod annotations override this (`FakeRuntime`). The Node annotation
+`fake.argosy.dev/down: "true"` powers a node off.
 """
 
 from __future__ import annotations
@@ -44,13 +43,13 @@ log = logs.get("node_agent.hollow.nodes")
 
 DOWN = PREFIX + "down"
 STARTING = 40
-"""Nodes that register at the same time: more would only wait for one another's writes, and ask in vain."""
+"""How many nodes register concurrently. More would only wait for each other's writes and waste requests."""
 START_PATIENCE_S = 10.0
 CALLS = 150
-"""At the same time, of all nodes: fewer than the API server lets one user have waiting."""
+"""The limit on concurrent API calls across all nodes. It is below the number that the API server queues per user."""
 RESTART_S = 1.0
 NEW_OBJECTS = 200_000
-"""Between two searches for garbage in cycles: a pod is hundreds of objects that stay."""
+"""Allocations between runs of the cycle collector. It is high because each pod is hundreds of long-lived objects."""
 
 
 @dataclass(frozen=True)
@@ -77,12 +76,12 @@ class Config:
 
 
 class HollowNode:
-    """One node, and its power switch."""
+    """One hollow node, which can be powered on and off."""
 
     def __init__(self, number: int, config: Config, host: Host, client: Client, shared: SharedInformers) -> None:
         self.name = f"hollow-{number}"
         self.agent: NodeAgent | None = None
-        """While the node has power."""
+        """The node's kubelet, or None while it is powered off."""
         self._started = asyncio.Event()
         self._host, self._client, self._shared = host, client, shared
         self._runtime = FakeRuntime(
@@ -112,13 +111,13 @@ class HollowNode:
             self._switched.set()
 
     async def started(self) -> None:
-        """Once it was Ready, or takes too long for others to wait."""
+        """Wait until the node has been Ready, but at most `START_PATIENCE_S`."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(START_PATIENCE_S):
                 await self._started.wait()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Run the node, following its power annotation, until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._node.run())
             while True:
@@ -155,7 +154,7 @@ class HollowNode:
 
 
 def lifetime_s(pod: JsonObject | None, container: str, job_s: float) -> float | None:
-    """Seconds until a container exits by itself; None for one that serves."""
+    """Return the seconds until the container exits by itself, or None if it runs until stopped."""
     if pod is None:
         return None
     for init in meta.spec(pod).get("initContainers") or ():
@@ -165,19 +164,19 @@ def lifetime_s(pod: JsonObject | None, container: str, job_s: float) -> float | 
 
 
 class NoFolder:
-    """Volumes that hold nothing."""
+    """A fake local-path directory whose volumes hold no data."""
 
     def path_for(self, claim: JsonObject) -> str:
         return f"/hollow/pvc-{meta.uid(claim)}"
 
     def make(self, path: str) -> None:
-        """Nobody will look."""
+        """Do nothing, since the directory is never read."""
 
     def remove(self, path: str) -> None:
-        """Nothing was made."""
+        """Do nothing, since no directory was created."""
 
     def check(self, path: str) -> None:
-        """Any will do."""
+        """Accept any path."""
 
     def mark(self, path: str) -> None:
         """Do nothing, since no directory can be left behind."""
@@ -189,7 +188,7 @@ class NoFolder:
 
 
 def hollow_volumes(names: frozenset[str], host: Host, client: Client) -> LocalPath:
-    """The provisioner of all these nodes."""
+    """Return one local-path provisioner for all the named nodes."""
 
     async def at_once(job: Callable[[], None]) -> None:
         job()
@@ -211,7 +210,7 @@ def server_of(config: Config, nodes: Sequence[HollowNode], host: Host, client: C
 
 
 async def run(config: Config, host: Host, client: Client) -> None:
-    """Until cancelled."""
+    """Run all hollow nodes until cancelled."""
     shared = SharedInformers(client, host)
     nodes = [HollowNode(number, config, host, client, shared) for number in range(1, config.count + 1)]
     starting = asyncio.Semaphore(STARTING)
@@ -231,7 +230,7 @@ async def run(config: Config, host: Host, client: Client) -> None:
 
 
 class ModestClient(Client):
-    """Asks for some things at a time: to the API server a thousand nodes are one user, and it puts off a flood."""
+    """A client that limits concurrent calls, because the API server throttles all hollow nodes as one user."""
 
     def __init__(self, network: Network, addresses: Sequence[str], tls: Tls | None) -> None:
         super().__init__(network, addresses, tls, field_manager="kubelet")

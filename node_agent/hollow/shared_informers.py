@@ -1,4 +1,4 @@
-"""One watch of each resource for all hollow nodes of a process; a change finds whom it concerns by an index."""
+"""Shares one watch per resource among all hollow nodes of a process. An index routes each change to its node."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PART_INDEX = "part"
 
 
 class Part:
-    """Of a shared informer the objects under one value of its index: an informer's face on them."""
+    """An informer-like view of the objects under one index value of a shared informer."""
 
     def __init__(self, whole: SharedInformer, value: str) -> None:
         self._whole = whole
@@ -53,7 +53,7 @@ class Part:
         await self._synced.wait()
 
     async def run(self) -> None:
-        """Handlers are told while this runs."""
+        """Deliver events to the handlers until cancelled."""
         await self._whole.informer.wait_synced()
         for obj in self.list():
             self.added(obj)
@@ -64,7 +64,7 @@ class Part:
         finally:
             self._whole.leave(self._value, self)
 
-    # What the shared informer tells
+    # Callbacks from the shared informer
 
     def added(self, obj: JsonObject) -> None:
         for handler in self._handlers:
@@ -83,7 +83,7 @@ class Part:
 
 
 class SharedInformer:
-    """`value` gives the part that an object belongs to: always the same one, as long as it lives."""
+    """An informer split into parts. `value` returns an object's part, which must not change during its life."""
 
     def __init__(self, informer: Informer, value: Callable[[JsonObject], str]) -> None:
         self.informer = informer
@@ -112,7 +112,7 @@ class SharedInformer:
 
 
 class NoInformer:
-    """Of what a hollow node asks for when it needs it: nobody is told of changes."""
+    """An empty informer for objects that hollow nodes fetch on demand. It never reports changes."""
 
     has_synced = False
 
@@ -132,17 +132,17 @@ class NoInformer:
         return Handler(added, updated, deleted)
 
     async def wait_synced(self) -> None:
-        """There is nothing to wait for."""
+        """Return at once, since there is nothing to sync."""
 
     async def run(self) -> None:
-        """There is nothing to keep."""
+        """Return at once, since there is nothing to watch."""
 
 
 class SharedInformers:
-    """What hollow nodes follow: each its own pods and its own Node, all of them the same Services."""
+    """The informers of hollow nodes. Each node sees its own pods and Node, and all Services."""
 
     def __init__(self, client: Client, host: Host) -> None:
-        """`run` must run for the nodes to see anything."""
+        """Create the informers. Nodes see nothing until `run` is running."""
         bound = Informer(client.pods.lean(), host, fields="spec.nodeName!=")
         self._pods = SharedInformer(bound, lambda pod: str(meta.spec(pod).get("nodeName") or ""))
         self._nodes = SharedInformer(Informer(client.nodes.lean(), host), meta.name)
@@ -162,11 +162,11 @@ class SharedInformers:
         return NoInformer()
 
     def pod(self, key: str) -> JsonObject | None:
-        """One on any node, by `namespace/name`."""
+        """Return a pod on any node by `namespace/name`."""
         return self._pods.informer.get(key)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Run the informers until cancelled."""
         async with asyncio.TaskGroup() as group:
             for shared in (self._nodes, self._pods, self._services):
                 group.create_task(shared.informer.run())

@@ -1,8 +1,7 @@
-"""Who asks the kubelet's API, and whether they may: by client certificate or bearer token, and by the cluster's
-rules.
+"""Authenticates requests to the kubelet API by client certificate or bearer token, and authorizes them.
 
-Each path stands for a subresource of the Node (`nodes/metrics`, `nodes/proxy`, …), which roles grant. Nobody is
-anonymous here. Source: pkg/kubelet/server/auth.go, with the times of pkg/kubelet/apis/config/v1beta1/defaults.go.
+Each path maps to a Node subresource (`nodes/metrics`, `nodes/proxy`, …) that roles can grant. Anonymous requests are
+rejected. Follows pkg/kubelet/server/auth.go, with the cache TTLs of pkg/kubelet/apis/config/v1beta1/defaults.go.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ from argosy.objects.errors import ApiError
 log = logs.get("node_agent.kubelet_api.access")
 
 TOKEN_S: Final = 120.0
-"""How long it is remembered whose token it is (`authentication.webhook.cacheTTL`)."""
+"""How long a token review is cached (`authentication.webhook.cacheTTL`)."""
 ALLOWED_S: Final = 300.0
 DENIED_S: Final = 30.0
 UNAUTHORIZED: Final = "Unauthorized"
@@ -42,16 +41,16 @@ _SUBRESOURCES: Final = {
     "healthz": ("healthz", "proxy"),
     "configz": ("configz", "proxy"),
 }
-"""By the first part of the path: any of them will do."""
+"""The subresources for each first path segment. Permission for any one of them is enough."""
 
 
 def subresources(path: str) -> tuple[str, ...]:
-    """What of the Node a path is about, read as the server reads it."""
+    """Return the Node subresources that grant access to `path`, parsing it as the server does."""
     return _SUBRESOURCES.get(path.strip("/").partition("/")[0], ("proxy",))
 
 
 class Access:
-    """Without a client, only administrators and the API server are let in: nobody could be asked about others."""
+    """Checks requests to the kubelet API. Without a client, only administrators and the API server are allowed."""
 
     def __init__(self, node_name: str, clock: Clock, client: Client | None = None) -> None:
         self._node_name = node_name
@@ -61,7 +60,7 @@ class Access:
     async def refusal(
         self, certificate: Mapping[str, Any] | None, authorization: str, method: str, path: str
     ) -> tuple[int, str] | None:
-        """(HTTP code, text) when a request is not to be answered. `certificate` was verified by TLS."""
+        """Return (HTTP status, message) if the request is denied, else None. TLS must have verified `certificate`."""
         try:
             user = await self._user(certificate, authorization)
         except ApiError as error:
@@ -69,7 +68,7 @@ class Access:
             user = None
         if user is None:
             return 401, UNAUTHORIZED
-        if MASTERS in user.groups or user.name == KUBELET_CLIENT:  # also while the API cannot be asked
+        if MASTERS in user.groups or user.name == KUBELET_CLIENT:  # Works even while the API server is down.
             return None
         verb, parts = _VERBS.get(method, ""), subresources(path)
         asked = f"user={user.name}, verb={verb}, resource=nodes"
@@ -85,11 +84,11 @@ class Access:
         return 403, f"Forbidden ({asked}, subresource(s)=[{' '.join(parts)}])"
 
     async def _may(self, user: User, attributes: Mapping[str, str]) -> bool:
-        """Raises ApiError."""
+        """Return whether a SubjectAccessReview allows the request. Raises ApiError if the review fails."""
         return self._rights is not None and (await self._rights.resource(user, attributes))[0]
 
     async def _user(self, certificate: Mapping[str, Any] | None, authorization: str) -> User | None:
-        """Raises ApiError."""
+        """Return the authenticated user, or None. Raises ApiError if the token review fails."""
         named = of_certificate(certificate.get("subject")) if certificate else None
         if named is not None:
             return named

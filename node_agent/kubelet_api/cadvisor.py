@@ -1,8 +1,8 @@
-"""The kubelet's `/metrics/cadvisor`: what each control group and each pod's network used, in cAdvisor's words. Pure.
+"""Renders the kubelet's `/metrics/cadvisor`: cgroup and pod network usage in cAdvisor's format. It does no I/O.
 
-Names, labels and units are those of cAdvisor's `metrics/prometheus.go` with the kubelet's labels. A pod's own group
-has no `container`, and its network is told on its sandbox, as there. Metrics that nobody here measures are left out,
-never zero.
+Names, labels and units follow cAdvisor's `metrics/prometheus.go`, with the kubelet's labels. As there, a pod's own
+cgroup has no `container` label and its network usage is reported on its sandbox. Metrics that are not measured are
+omitted rather than reported as zero.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _S: Final = 1e9
 
 
 def _throttled(limits: Limits) -> Value:
-    """Only a group with a CPU limit has periods."""
+    """Return the throttled periods, or None for a cgroup without a CPU limit, which has no periods."""
     return limits.throttled_periods if limits.periods else None
 
 
@@ -68,7 +68,7 @@ _NETWORK: Final[tuple[tuple[str, str, Callable[[Traffic], int]], ...]] = (
 
 
 def families(found: Usages, cpus: float, memory_bytes: int, system: SystemInfo) -> Iterator[Lines]:
-    """`cpus` and `memory_bytes` are the node's."""
+    """Yield the metric families. `cpus` and `memory_bytes` are the node's capacity."""
     names = {"boot_id": system.boot_id, "machine_id": system.machine_id, "system_uuid": system.system_uuid}
     for name, about, number in (
         ("machine_cpu_cores", "Number of logical CPU cores.", cpus),
@@ -112,7 +112,7 @@ def _lines(short: str, kind: str, about: str, values: Iterable[tuple[str, Value]
 def _labelled(
     found: Usages,
 ) -> tuple[list[tuple[str, GroupUsage]], list[tuple[str, Traffic]], list[tuple[str, float]]]:
-    """Groups, interfaces and start times, each with the text of its labels: made once for all metrics."""
+    """Return the cgroups, interfaces and start times, each with its labels rendered once for all metrics."""
     node = _labels(id_=found.node_group)
     groups = [(node, found.node)] if found.node is not None else []
     networks = [(f'{node},interface="{name}"', traffic) for name, traffic in found.interfaces.items()]
@@ -132,5 +132,5 @@ def _labelled(
 def _labels(
     namespace: str = "", pod: str = "", *, id_: str, container: str = "", image: str = "", name: str = ""
 ) -> str:
-    """Without the braces, as some metrics have one more."""
+    """Render the labels without braces, because some metrics append another label."""
     return braces(LABELS, (container, id_, image, name, namespace, pod))[1:-1]

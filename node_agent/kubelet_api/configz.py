@@ -1,6 +1,6 @@
-"""The kubelet's `/configz`: the agent's flags as fields of upstream's KubeletConfiguration. Pure.
+"""Renders the kubelet's `/configz`: its flags as fields of upstream's KubeletConfiguration.
 
-Only what the agent acts on is told (k8s.io/kubelet `config/v1beta1`).
+Only settings that this kubelet acts on are reported (k8s.io/kubelet `config/v1beta1`).
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ def _managers(config: Config) -> JsonObject:
 
 
 def duration(seconds: float) -> str:
-    """As Go writes one: `2m0s`."""
+    """Format a duration as Go does, such as `2m0s`."""
     minutes, rest = divmod(seconds, 60)
     hours, minutes = divmod(int(minutes), 60)
     return (f"{hours}h" if hours else "") + (f"{minutes}m" if hours or minutes else "") + f"{rest:g}s"

@@ -1,7 +1,7 @@
-"""Which container of which pod a request to the kubelet API means.
+"""Resolves a kubelet API request to a pod and container, for `server.py`.
 
-`server.py` asks here. The pods come from the agent (`KnownPods`), the containers from the runtime, so that the answer
-is right even while the pod's status lags behind.
+Pods come from the kubelet (`KnownPods`) and containers from the runtime, so the result is right even while the pod's
+status lags behind.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from argosy.node_agent.runtime.interface import NOT_FOUND, Container, ContainerS
 from argosy.objects.types import JsonObject
 
 PATIENCE_S: Final = 10.0
-"""So long a request waits for an agent that has just started to know its pods."""
+"""How long a request waits for a newly started kubelet to learn its pods."""
 
 
 class KnownPods(Protocol):
@@ -40,7 +40,7 @@ class Containers(Protocol):
 
 
 class LookupFailure(Exception):
-    """`code` is the HTTP code for it."""
+    """A failed lookup. `code` is the HTTP status to respond with."""
 
     def __init__(self, code: int, message: str) -> None:
         super().__init__(message)
@@ -56,7 +56,7 @@ class ContainerRef:
 
 
 class ContainerLookup:
-    """Raises LookupFailure, and RuntimeFailure when the runtime is away."""
+    """Finds pods and containers. Methods raise LookupFailure, or RuntimeFailure if the runtime is unavailable."""
 
     def __init__(self, pods: KnownPods, runtime: Containers) -> None:
         self._pods = pods
@@ -67,7 +67,7 @@ class ContainerLookup:
         return self._pods.list()
 
     async def running_pods(self) -> list[JsonObject]:
-        """What runs, as the runtime tells it, whether or not the API knows it: outlines of pods."""
+        """Return minimal Pod objects for what the runtime is running, whether or not the API server knows them."""
         sandboxes = {item.id: item for item in await self._runtime.list_sandboxes() if item.ready}
         containers: dict[str, list[JsonObject]] = {id_: [] for id_ in sandboxes}
         for item in await self._runtime.list_containers():
@@ -91,7 +91,7 @@ class ContainerLookup:
         return pod
 
     async def running(self, namespace: str, name: str, uid: str, container: str) -> ContainerRef:
-        """The container to exec in or attach to."""
+        """Return the running container to exec in or attach to."""
         pod = await self.pod(namespace, name, uid)
         found = await self._attempts(pod, container)
         ref = await self._ref(found[0]) if found else None
@@ -100,7 +100,7 @@ class ContainerLookup:
         return ref
 
     async def log_source(self, namespace: str, name: str, container: str, *, previous: bool) -> ContainerRef:
-        """The container whose log is meant: the latest one that ran, or the one before."""
+        """Return the container whose log is requested: the latest that ran, or the one before if `previous`."""
         pod = await self.pod(namespace, name)
         spec = pod.get("spec") or {}
         kinds = ("containers", "initContainers", "ephemeralContainers")
@@ -122,7 +122,7 @@ class ContainerLookup:
         return _with_log(await self._ref(ran[0]))
 
     async def sandbox(self, namespace: str, name: str, uid: str) -> str:
-        """The id of the pod's running sandbox."""
+        """Return the ID of the pod's running sandbox."""
         pod = await self.pod(namespace, name, uid)
         ready = [item for item in await self._runtime.list_sandboxes(_uid(pod)) if item.ready]
         if not ready:
@@ -143,12 +143,12 @@ class ContainerLookup:
             raise LookupFailure(503, "the node does not know its pods yet: no API server has told it") from None
 
     async def _attempts(self, pod: JsonObject, container: str) -> list[Container]:
-        """Newest first."""
+        """Return all instances of the named container, newest first."""
         found = [item for item in await self._runtime.list_containers(_uid(pod)) if item.name == container]
         return sorted(found, key=lambda item: (item.attempt, item.created_at), reverse=True)
 
     def _earlier(self, pod: JsonObject, container: str, ran: list[Container]) -> Container | None:
-        """The run that the status calls the last one; without such a status, the newest that is over."""
+        """Return the instance named in the status's `lastState`, or else the newest previous one that has ended."""
         status = _container_status(pod, container)
         wanted = str(((status.get("lastState") or {}).get("terminated") or {}).get("containerID", ""))
         wanted = wanted.rpartition("//")[2]
@@ -171,7 +171,7 @@ class ContainerLookup:
 
 
 def _with_log(ref: ContainerRef) -> ContainerRef:
-    """Raises LookupFailure when its log is gone."""
+    """Return `ref`. Raises LookupFailure if its log file is gone."""
     if not os.path.exists(ref.log_path):
         raise LookupFailure(400, f"unable to retrieve container logs for containerd://{ref.id}")
     return ref

@@ -1,6 +1,6 @@
-"""Whether the agent works: `/healthz`, on its API and, for whoever is on the node, on a port of its own without TLS.
+"""The kubelet's `/healthz`, served on its API and on a separate plain HTTP port for local clients.
 
-Source: pkg/kubelet/server/server.go; a pod loop that stands still for longer than `STALE_S` is unhealthy.
+Follows pkg/kubelet/server/server.go. The kubelet is unhealthy if no relist has succeeded for `STALE_S`.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from argosy.host import Clock
 from argosy.node_agent.runtime.relister import Relister
 
 STALE_S: Final = 180.0
-"""Pods are not looked after without the runtime's lists (pkg/kubelet/pleg, `relistThreshold`)."""
+"""The maximum age of the last relist, without which pods are not managed (pkg/kubelet/pleg, `relistThreshold`)."""
 
 
 class Healthz:
@@ -23,7 +23,7 @@ class Healthz:
         self.metrics = HealthMetrics()
 
     def answer(self) -> tuple[int, str]:
-        """HTTP code and text. An agent that just started is well."""
+        """Return the HTTP status and body. A kubelet that has just started counts as healthy."""
         seen_at = self._relister.healthy_at
         is_well = seen_at is None or self._clock.monotonic() - seen_at < STALE_S
         self.metrics.observe("ping", "healthz", is_well=True)

@@ -1,7 +1,7 @@
-"""The kubelet's `/logs/`: files below /var/log of the node, and lists of its folders.
+"""Serves the kubelet's `/logs/`: files and directory listings under the node's /var/log.
 
-Pods may mount that folder and put links into it. What a link leads to is served only where it is below the folder
-too: that is asked of the kernel after opening, so nothing can be exchanged in between.
+Pods may mount that directory and put symlinks in it, so a link's target is served only if it is also under the
+directory. The real path is read from the kernel after opening, which rules out a swap between check and use.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _GONE: Final = "404 page not found"
 
 
 class LogFile:
-    """One that is open, for a `with`: gives what it held when it was opened, though it may grow meanwhile."""
+    """A context manager for an open log file. It reads only up to the size that the file had when opened."""
 
     def __init__(self, fd: int, size: int) -> None:
         self._fd = fd
@@ -33,19 +33,19 @@ class LogFile:
         os.close(self._fd)
 
     def read(self) -> bytes:
-        """The next piece; empty at the end. Raises OSError."""
+        """Return the next chunk, or empty bytes at the end. Raises OSError if the read fails."""
         chunk = os.read(self._fd, min(self._left, CHUNK_BYTES))
         self._left -= len(chunk)
         return chunk
 
 
 def find(path: str, root: str = ROOT) -> LogFile | str:
-    """A file, or the page that lists a folder, by its path below `root`. Raises LookupFailure."""
+    """Return the file or HTML directory listing at `path` under `root`. Raises LookupFailure for a bad path."""
     parts = [part for part in path.split("/") if part not in ("", ".")]
     if ".." in parts or "\0" in path:
         raise LookupFailure(400, "invalid URL path")
     try:
-        # A pipe that nobody writes to must not hold up anybody.
+        # O_NONBLOCK keeps a FIFO without a writer from blocking the open.
         fd = os.open(os.path.join(root, *parts), os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError:
         raise LookupFailure(404, _GONE) from None
@@ -67,7 +67,7 @@ def find(path: str, root: str = ROOT) -> LogFile | str:
 
 
 def _page(fd: int) -> str:
-    """As Go's file server writes it, which clients read links from."""
+    """Render a directory listing as Go's file server does, because clients parse its links."""
     with os.scandir(fd) as entries:
         names = sorted(item.name + ("/" if item.is_dir() else "") for item in entries)
     links = [f'<a href="{quote(name)}">{escape(name)}</a>\n' for name in names]

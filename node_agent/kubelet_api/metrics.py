@@ -1,6 +1,6 @@
-"""The kubelet's `/metrics` and `/metrics/probes`: how the agent itself works, and how full claimed volumes are.
+"""Renders the kubelet's `/metrics` and `/metrics/probes`: its own operation, and the usage of PVCs.
 
-Names, labels and types are upstream's (pkg/kubelet/metrics, pkg/kubelet/prober).
+Names, labels and types follow upstream (pkg/kubelet/metrics, pkg/kubelet/prober).
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _STATES: Final = {
 
 
 def work(metrics: AgentMetrics) -> Iterator[Lines]:
-    """What was counted while it happened."""
+    """Yield the metrics that the kubelet records as it works."""
     named = (
         ("pleg_relist_duration", "Duration in seconds for relisting pods in PLEG.", metrics.relists),
         ("pleg_relist_interval", "Interval in seconds between relisting in PLEG.", metrics.relist_intervals),
@@ -79,7 +79,7 @@ def work(metrics: AgentMetrics) -> Iterator[Lines]:
 
 
 def state(node_name: str, relister: Relister) -> Iterator[Lines]:
-    """What runs now, as the runtime said last."""
+    """Yield gauges of the pods and containers found by the last relist."""
     yield family(
         "gauge", "kubelet_node_name", "The node's name. The count is always 1.", {(node_name,): 1}, ("node",)
     )
@@ -94,7 +94,7 @@ def state(node_name: str, relister: Relister) -> Iterator[Lines]:
 
 
 def volumes(pods: Iterable[JsonObject], held: Volumes) -> Iterator[Lines]:
-    """How many there are, and how full those of claims are."""
+    """Yield the volume counts and the usage of each PVC."""
     counts: dict[tuple[str, str], int] = {}
     claims: dict[tuple[str, str], Space] = {}
     for pod in pods:
@@ -121,14 +121,17 @@ def volumes(pods: Iterable[JsonObject], held: Volumes) -> Iterator[Lines]:
 
 
 def claim_of(pod: JsonObject, volume: JsonObject) -> str:
-    """The name of the claim that a volume is; empty for others. A generic ephemeral volume has one of its own."""
+    """Return the name of the volume's PVC, or "" if it has none. A generic ephemeral volume has its own."""
     if volume.get("ephemeral"):
         return f"{meta.name(pod)}-{volume['name']}"
     return str((volume.get("persistentVolumeClaim") or {}).get("claimName") or "")
 
 
 def certificates(files: Mapping[str, str], now: float, errors: Mapping[str, int]) -> Iterator[Lines]:
-    """`files` are the certificates' paths for `client` and `server`, `errors` how often renewing each failed."""
+    """Yield certificate metrics.
+
+    `files` (paths) and `errors` (failed renewals) are keyed by `client` and `server`.
+    """
     for kind, path in files.items():
         try:
             left_s = _expires(path, os.stat(path).st_mtime_ns) - now
@@ -145,7 +148,10 @@ def certificates(files: Mapping[str, str], now: float, errors: Mapping[str, int]
 
 @lru_cache(8)
 def _expires(path: str, _changed_ns: int) -> float:
-    """Read once until the file changes. Raises OSError, ValueError."""
+    """Return a certificate's expiry, cached until the file changes.
+
+    Raises OSError or ValueError if it is unreadable.
+    """
     from argosy.wire import pki
 
     with open(path, "rb") as file:
@@ -153,7 +159,7 @@ def _expires(path: str, _changed_ns: int) -> float:
 
 
 def probes(metrics: ProbeMetrics) -> Iterator[Lines]:
-    """Cumulative, for the containers of today's pods."""
+    """Return the cumulative probe metrics of the current pods' containers."""
     name = "prober_probe_total"
     counts = head(name, "counter", "Cumulative number of probes of a container by result.")
     seconds = head("prober_probe_duration_seconds", "histogram", "Duration in seconds for a probe response.")

@@ -1,8 +1,8 @@
-"""The kubelet's HTTPS API of a node: logs, exec, attach, port-forward, pods and stats, for the API server.
+"""The kubelet's HTTPS API: logs, exec, attach, port-forward, pods and stats.
 
-Who is let in is `access.py`'s to say. The web framework is imported when the first client comes, so that an idle node
-stays small. Exec, attach and port-forward pass the upgraded connection on to the runtime's streaming server as it is;
-a real kubelet does the same, so either can stand in for the other.
+`access.py` decides who is allowed in. The web framework is imported when the first client connects, to keep an idle
+node small. Exec, attach and port-forward relay the upgraded connection unchanged to the runtime's streaming server,
+as upstream's kubelet does, so the two are interchangeable.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ UPGRADE_HEADERS: Final = (
 
 
 class Settings(Protocol):
-    """What is read of the agent's config."""
+    """The part of the kubelet's config that the server reads."""
 
     @property
     def listen(self) -> str: ...
@@ -64,7 +64,7 @@ class Settings(Protocol):
 
 
 class KubeletServer:
-    """`run` serves until cancelled. Raises OSError when the address cannot be bound, ssl.SSLError for bad files."""
+    """The kubelet API server. `run` raises OSError if it cannot bind, or ssl.SSLError for bad certificate files."""
 
     def __init__(
         self,
@@ -79,7 +79,7 @@ class KubeletServer:
         client: Client | None = None,
         health: Healthz | None = None,
     ) -> None:
-        """`client` asks who may what."""
+        """Create the server. `client` is used for token and access reviews."""
         self._config = config
         self._host = host
         self._lookup = ContainerLookup(pods, runtime)
@@ -231,7 +231,7 @@ class KubeletServer:
         return await self._pass_on(request, await self._streams.attach(ref, options))
 
     async def _container(self, request: web.BaseRequest, parts: list[str]) -> tuple[str, remotecommand.ExecOptions]:
-        """`/exec/NAMESPACE/POD[/UID]/CONTAINER`."""
+        """Return the container ID and stream options for a request to `/exec/NAMESPACE/POD[/UID]/CONTAINER`."""
         if len(parts) not in (3, 4):
             raise LookupFailure(404, "404 page not found")
         uid = parts[2] if len(parts) == 4 else ""
@@ -255,7 +255,7 @@ class KubeletServer:
         return await self._pass_on(request, await self._streams.port_forward(sandbox, ports))
 
     async def _pass_on(self, request: web.BaseRequest, url: str) -> web.StreamResponse:
-        """Ask the runtime for the same upgrade, and join the two connections."""
+        """Send the same upgrade request to the runtime, and relay between the two connections."""
         if "upgrade" not in request.headers.get("Connection", "").lower():
             return _text(400, "Upgrade request required")
         where, path = target(url)
@@ -311,7 +311,7 @@ def _json(body: JsonObject) -> web.Response:
 
 
 def _connection_taken() -> web.StreamResponse:
-    """What a handler returns after its connection was taken over: nothing is written."""
+    """Return a response that writes nothing, for a handler whose connection was taken over."""
     from aiohttp import web
 
     class Handover(web.StreamResponse):

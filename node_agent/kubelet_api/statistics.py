@@ -1,7 +1,7 @@
-"""Gathers what the kubelet's API tells of its node: asked by `server.py`, worded by the modules beside it.
+"""Collects the statistics and metrics that `server.py` serves; the neighbouring modules format them.
 
-Nothing is measured or kept while nobody asks, but for counters of the agent's own work and, after a summary,
-the processor time that it said, from which the next one has its rates.
+Usage is measured only on request. Between requests, the kubelet keeps counters of its own work and the last summary's
+measurements, whose CPU times give the next summary its rates.
 """
 
 from __future__ import annotations
@@ -30,39 +30,39 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 WINDOW_S: Final = 1.0
-"""Least time that a rate is of."""
+"""The shortest interval over which a rate is computed."""
 FRESH_S: Final = 10.0
 OLD_S: Final = 120.0
 HELD_S: Final = 60.0
-"""How long it is believed what containers and emptyDirs hold, which takes long to count (`volumeStatsAggPeriod`)."""
+"""How long the disk usage of containers and emptyDirs is cached, as measuring is slow (`volumeStatsAggPeriod`)."""
 
 
 @dataclass(frozen=True)
 class MachineStats:
-    """What is told of the machine under the agent."""
+    """The sources of statistics about the machine."""
 
     cgroups: NodeCgroups
     capacity: Capacity
     system: SystemInfo
     booted_at: float
     image_bytes: Callable[[], Awaitable[int]]
-    """What all images take on disk."""
+    """Returns the disk space used by all images."""
 
 
 @dataclass(frozen=True)
 class OwnStats:
-    """What is told of the agent's own work."""
+    """The sources of metrics about the kubelet itself."""
 
     relister: Relister
     calls: ApiCalls
     renew_errors: Mapping[str, int]
-    """How often certificates were not renewed, by `client` and `server`."""
+    """The number of failed certificate renewals, keyed by `client` and `server`."""
     further: Callable[[], Iterable[Lines]] = tuple
-    """Metrics of parts that only a real node has."""
+    """Returns the metrics of components that only a real node has."""
 
 
 class Statistics:
-    """Its methods raise OSError and RuntimeFailure."""
+    """Builds the responses of the statistics and metrics endpoints. Methods may raise OSError or RuntimeFailure."""
 
     def __init__(
         self, config: Config, context: PodContext, pods: PodManager, machine: MachineStats, own: OwnStats
@@ -76,11 +76,11 @@ class Statistics:
         groups = machine.cgroups
         self._usage = UsageReader(self._clock, groups.reader, groups, groups.root, self._workers)
         self._last: tuple[float, Mapping[str, int]] | None = None
-        """When groups' processor time was looked at for rates, and what it was."""
+        """The baseline for CPU rates: when it was sampled, and each cgroup's CPU time."""
         self._layers: tuple[float, Mapping[str, int]] | None = None
-        """Bytes that containers wrote into their own files, and when they were counted."""
+        """When the writable layers were measured, and their bytes by container ID."""
         self._held: dict[str, tuple[float, Mapping[str, int]]] = {}
-        """Bytes in a pod's emptyDirs on disk, and when they were counted."""
+        """When each pod's disk-backed emptyDirs were measured, and their bytes."""
 
     def _workers(self) -> list[PodWorker]:
         return list(self._pods.workers.values())
@@ -122,8 +122,7 @@ class Statistics:
         return summary(facts, found, nano_cores, await self._storage())
 
     async def _rates(self) -> tuple[Usages, Mapping[str, int]]:
-        """What is used now, and each group's processors, in billionths, since somebody asked last, a second ago or
-        more."""
+        """Return the current usage, and each cgroup's nanocores since a baseline that is at least a second old."""
         if self._last is None or self._clock.now() - self._last[0] > OLD_S:
             self._last = _processor_time(await self._usage.read())
         at, before = self._last
@@ -173,13 +172,13 @@ class Statistics:
             if found := place.space:
                 claim = metrics.claim_of(pod, volumes[place.name])
                 if not claim and not place.has_driver:
-                    # It shares a file system with others.
+                    # The volume shares its filesystem, so the filesystem's usage is not its own.
                     found = replace(found, used_bytes=sizes.get(place.name), inodes_used=None)
                 yield VolumeSpace(place.name, found, claim)
 
 
 def rates(before: Mapping[str, int], after: Mapping[str, int], spent_s: float) -> dict[str, int]:
-    """A second, by group; none of a group that is new, or whose counter began anew."""
+    """Return each cgroup's increase per second, omitting cgroups that are new or whose counter was reset."""
     spent = {group: ns - before[group] for group, ns in after.items() if group in before}
     return {group: round(ns / spent_s) for group, ns in spent.items() if ns >= 0}
 

@@ -1,6 +1,6 @@
-"""Where the runtime serves exec, attach and port-forward: CRI calls that answer with a URL.
+"""The CRI calls that return streaming URLs for exec, attach and port-forward.
 
-`server.py` passes the client's upgraded connection on to that URL, byte for byte.
+`server.py` relays the client's upgraded connection to that URL, byte for byte.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ TIMEOUT_S = 30.0
 
 
 class CriCalls(Protocol):
-    """`node_agent.runtime.cri.CriRuntime`."""
+    """The part of `node_agent.runtime.cri.CriRuntime` that makes raw CRI calls."""
 
     async def call(self, method: str, request: Message, answer: type[M], *, timeout_s: float) -> M: ...
 
 
 class Streams(Protocol):
-    """URLs that take one upgraded connection each. Every call raises RuntimeFailure."""
+    """A source of streaming URLs, each good for one upgraded connection. Failed calls raise RuntimeFailure."""
 
     async def exec(self, container_id: str, options: ExecOptions) -> str: ...
 
@@ -67,7 +67,7 @@ class CriStreams:
 
 
 def target(url: str) -> tuple[Target, str]:
-    """Where to connect, and the path to ask for. Raises RuntimeFailure for a URL that is no plain http one."""
+    """Split a streaming URL into its target and path. Raises RuntimeFailure unless it is plain HTTP."""
     parts = urlsplit(url)
     if parts.scheme != "http" or not parts.hostname:
         raise RuntimeFailure(f"the runtime's streaming URL is not supported: {parts.scheme}://{parts.netloc}")

@@ -1,6 +1,6 @@
-"""The kubelet's `/stats/summary` and `/metrics/resource`, from what was read of the node: pure.
+"""Renders the kubelet's `/stats/summary` and `/metrics/resource` from measured usage. It does no I/O.
 
-Fields are those of k8s.io/kubelet `pkg/apis/stats/v1alpha1`. What is not measured is left out.
+The fields are those of k8s.io/kubelet `pkg/apis/stats/v1alpha1`. Values that are not measured are omitted.
 """
 
 from __future__ import annotations
@@ -27,16 +27,16 @@ class VolumeSpace:
 
 @dataclass(frozen=True)
 class Storage:
-    """What is on the node's disks."""
+    """The usage of the node's disks."""
 
     root: Space
     images: Space
     volumes: Mapping[str, Sequence[VolumeSpace]] = field(default_factory=dict)
-    """By pod uid."""
+    """The usage of volumes, by pod UID."""
     layers: Mapping[str, int] = field(default_factory=dict)
-    """Bytes of the files that containers wrote, by container id."""
+    """The bytes in writable layers, by container ID."""
     logs: Mapping[tuple[str, str], int] = field(default_factory=dict)
-    """Bytes by pod uid and container."""
+    """The bytes in logs, by pod UID and container name."""
     ephemeral: Mapping[str, int] = field(default_factory=dict)
     """Bytes of emptyDirs on disk, by pod uid."""
 
@@ -49,7 +49,7 @@ class NodeIdentity:
 
 
 def summary(facts: NodeIdentity, found: Usages, nano_cores: Mapping[str, int], storage: Storage) -> JsonObject:
-    """`nano_cores` are groups' use of processors over the last while."""
+    """Return the Summary document. `nano_cores` holds each cgroup's recent CPU usage rate."""
     time = rfc3339(found.at)
     node: JsonObject = {"nodeName": facts.name, "startTime": rfc3339(facts.started_at)}
     if found.node is not None:
@@ -111,7 +111,7 @@ def _group(usage: GroupUsage, time: str, nano_cores: int | None) -> JsonObject:
 
 
 def _network(interfaces: Mapping[str, Traffic], time: str) -> JsonObject:
-    """The first interface is the one that matters, as upstream's `eth0`."""
+    """Return the network stats. The first interface is the default one, like upstream's `eth0`."""
     rows = [
         {
             "name": name,
@@ -126,7 +126,7 @@ def _network(interfaces: Mapping[str, Traffic], time: str) -> JsonObject:
 
 
 def _part(space: Space, used_bytes: int | None) -> Space:
-    """Something in a file system that others are in, too."""
+    """Return the stats of something that uses `used_bytes` of a shared filesystem."""
     return replace(space, used_bytes=used_bytes, inodes_used=None)
 
 
@@ -151,7 +151,7 @@ def _volume(item: VolumeSpace, namespace: str, time: str) -> JsonObject:
 
 
 def resource_metrics(found: Usages, node: NodeUsage) -> Iterator[Lines]:
-    """The kubelet's `/metrics/resource`: what a metrics server reads (pkg/kubelet/metrics/collectors)."""
+    """Yield the `/metrics/resource` families that metrics-server reads (pkg/kubelet/metrics/collectors)."""
     at = round(found.at * 1000)
     names = [(pod, f'namespace="{meta.namespace(pod.pod)}",pod="{meta.name(pod.pod)}"') for pod in found.pods]
     pods = [(f"{{{labels}}}", pod.usage) for pod, labels in names]

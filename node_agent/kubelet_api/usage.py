@@ -1,7 +1,7 @@
-"""What the node, its pods and their containers use right now, read from control groups and the pods' networks.
+"""Reads the current usage of the node, its pods and their containers from cgroups and network namespaces.
 
-`/metrics/cadvisor` and `/stats/summary` are made of it. It is read in a thread when somebody asks: a node with a
-hundred pods has some hundreds of groups, and pods' passes are not to wait for them.
+It feeds `/metrics/cadvisor` and `/stats/summary`. Reading happens on request and in a thread, because a hundred pods
+have hundreds of cgroups and pod syncs must not wait for them.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ from argosy.objects.types import JsonObject
 NET_DEV: Final = "/proc/{pid}/net/dev"
 _UNCOUNTED: Final = ("lo",)
 _PODS_LINKS: Final = ("veth", "cni")
-"""Beginnings of the node's links that lead to its own pods: their traffic is not the node's."""
+"""Name prefixes of the interfaces that lead to the node's pods. Their traffic does not count as the node's."""
 
 
 @dataclass(frozen=True)
 class Traffic:
-    """Of one network interface, since it was made."""
+    """The counters of one network interface since its creation."""
 
     received_bytes: int
     received_packets: int
@@ -55,10 +55,10 @@ class PodUsage:
     pod: JsonObject
     group: str
     usage: GroupUsage
-    """Of all that runs in the pod."""
+    """The usage of everything that runs in the pod."""
     sandbox_id: str
     interfaces: Mapping[str, Traffic]
-    """Empty for a pod in the node's network: nobody counts what is the pod's of it."""
+    """The traffic by interface. Empty for a host-network pod, whose share is not counted separately."""
     containers: tuple[ContainerUsage, ...]
 
 
@@ -73,7 +73,7 @@ class Usages:
 
 @dataclass(frozen=True)
 class _Wanted:
-    """A pod whose usage is to be read, taken from what its worker knows."""
+    """A snapshot, taken from its worker, of a pod whose usage is to be read."""
 
     pod: JsonObject
     group: str
@@ -97,7 +97,7 @@ class UsageReader:
         self._node_group = node_group
 
     async def read(self, *, brief: bool = False) -> Usages:
-        """Pods that are just going are left out, and their networks and limits if it is to be `brief`."""
+        """Read the current usage, skipping pods that are vanishing. `brief` omits pod networks and limits."""
         wanted = [
             self._wanted(worker) for worker in self._workers() if worker.observer.last.ready_sandbox is not None
         ]
@@ -124,13 +124,13 @@ class UsageReader:
             if not name.startswith(_PODS_LINKS)
         }
         node: GroupUsage | None = None
-        # The root of a real machine's hierarchy has no figures of its own on version 2.
+        # On cgroup v2, a real machine's root cgroup has no usage figures of its own.
         with contextlib.suppress(OSError, ValueError, KeyError):
             node = self._groups.read(self._node_group, limits=not brief)
         return Usages(self._clock.now(), self._node_group or "/", node, links, tuple(pods))
 
     def _pod(self, item: _Wanted, brief: bool) -> PodUsage:
-        """Raises OSError."""
+        """Read one pod's usage. Raises OSError if its cgroup cannot be read."""
         containers = []
         for id_, name, image, started_at in item.containers:
             group = f"{item.group}/{id_}"
@@ -148,7 +148,7 @@ class UsageReader:
 
 
 def traffic_of(path: str) -> dict[str, Traffic]:
-    """By interface, without loopback, from a `/proc/PID/net/dev`. Raises OSError, ValueError."""
+    """Parse a `/proc/PID/net/dev` into traffic by interface, without loopback. Raises OSError or ValueError."""
     found: dict[str, Traffic] = {}
     with open(path, encoding="ascii") as file:
         lines = file.read().splitlines()[2:]

@@ -1,11 +1,11 @@
-"""The cgroups of pods, on v1, hybrid and v2 machines alike.
+"""Manages pods' cgroups on v1, hybrid and v2 machines.
 
-    ROOT/kubepods/pod<UID>                 Guaranteed
-    ROOT/kubepods/burstable/pod<UID>
-    ROOT/kubepods/besteffort/pod<UID>
+- Guaranteed: `ROOT/kubepods/pod<UID>`
+- Burstable: `ROOT/kubepods/burstable/pod<UID>`
+- BestEffort: `ROOT/kubepods/besteffort/pod<UID>`
 
-The runtime makes the containers' groups below these and never removes a parent, so that is done here, in every
-hierarchy. What the node as a whole may use is set by whoever made ROOT.
+The runtime creates containers' cgroups below these but never removes a parent, so that is done here, in every
+hierarchy. The limits of the whole node are set by whatever created ROOT.
 """
 
 from __future__ import annotations
@@ -28,12 +28,15 @@ log = logs.get("node_agent.machine.cgroups")
 MOUNTINFO = "/proc/self/mountinfo"
 _QOS_FOLDERS = {GUARANTEED: "", BURSTABLE: "burstable", BEST_EFFORT: "besteffort"}
 HOLDERS = ("containerd-shim", "conmon")
-"""containerd's and CRI-O's, as far as the kernel keeps their names."""
+"""The shim process names of containerd and CRI-O, truncated as the kernel stores them."""
 _CONTROLLERS = ("cpu", "memory", "pids", "cpuset", "io", "hugetlb")
 
 
 def hierarchies(mountinfo: str) -> tuple[dict[str, str], bool]:
-    """({controller: mount point}, whether this is pure cgroup v2). `unified` is v2's, `name=…` are named ones."""
+    """Return the mount points by controller, and whether the machine is pure cgroup v2.
+
+    The key `unified` is the v2 hierarchy, and `name=…` keys are named hierarchies.
+    """
     found: dict[str, str] = {}
     unified = ""
     for line in mountinfo.splitlines():
@@ -54,23 +57,25 @@ def hierarchies(mountinfo: str) -> tuple[dict[str, str], bool]:
 
 
 Timed = Callable[[str], AbstractContextManager[None]]
-"""`create`, `update` or `destroy`."""
+"""Returns a context manager that times an operation: `create`, `update` or `destroy`."""
 
 
 @dataclass(frozen=True)
 class NodeUsage:
-    """What everything on the node uses."""
+    """The resource usage of the whole node."""
 
     cpu_nanoseconds: int
-    """Since the node's start."""
+    """The CPU time used since the node started."""
     working_set_bytes: int
-    """Memory that cannot be had back by dropping caches."""
+    """The memory that dropping caches cannot reclaim."""
 
 
 class NodeCgroups:
     def __init__(self, root: str, mountinfo: str | None = None, timed: Timed = lambda _: nullcontext()) -> None:
-        """`mountinfo` is the text of /proc/self/mountinfo, by default the real one; `timed` measures what is done to
-        pods' groups. Raises OSError."""
+        """Find the hierarchies in `mountinfo`, by default /proc/self/mountinfo. Raises OSError if that is unreadable.
+
+        `timed` measures the operations on pods' cgroups.
+        """
         self._timed = timed
         if mountinfo is None:
             with open(MOUNTINFO, encoding="utf-8") as file:
@@ -85,13 +90,13 @@ class NodeCgroups:
 
     @property
     def root(self) -> str:
-        """The node's own group; empty for the hierarchies' root."""
+        """The node's own cgroup; empty if it is the root cgroup."""
         return self._root
 
     def container_files(self) -> dict[str, str]:
-        """What each container's own group gets besides its limits: {file: text}, with version 2 only.
+        """Return the extra {file: content} settings for each container's cgroup, which exist only on v2.
 
-        A container out of memory ends as a whole, as with the kubelet's default.
+        An OOM kill takes down the whole container, which is upstream's default.
         """
         return {"memory.oom.group": "1"} if self.is_v2 else {}
 
@@ -111,7 +116,7 @@ class NodeCgroups:
         self._made[pod_uid] = limits
 
     def limit_pods(self, memory_bytes: int) -> None:
-        """All of them together, so that what is reserved stays for others. Raises OSError."""
+        """Limit the total memory of all pods, to protect the reserved memory. Raises OSError on failure."""
         mount, file = ("unified", "memory.max") if self.is_v2 else ("memory", "memory.limit_in_bytes")
         os.makedirs(self._mounts[mount] + self._base, exist_ok=True)
         if self.is_v2:
@@ -120,7 +125,7 @@ class NodeCgroups:
         self._pods_limit_bytes = memory_bytes
 
     def pods_room_bytes(self) -> int | None:
-        """What that limit still leaves them; None without one. Raises OSError, ValueError."""
+        """Return the bytes left under the pods' total limit, or None without one. Raises OSError or ValueError."""
         if not self._pods_limit_bytes:
             return None
         if self.is_v2:
@@ -130,21 +135,21 @@ class NodeCgroups:
         return self._pods_limit_bytes - used
 
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
-        """What a pod, or one of its containers, uses now, caches too. Raises OSError, ValueError."""
+        """Return the memory used by a pod or one container, including caches. Raises OSError or ValueError."""
         mount, file = ("unified", "memory.current") if self.is_v2 else ("memory", "memory.usage_in_bytes")
         return _number(os.path.join(self._mounts[mount] + self.parent(pod_uid, qos), container_id, file))
 
     def processes(self, pod_uid: str, qos: str) -> int:
-        """How many process numbers a pod holds; each thread has one. 0 when it has no group."""
+        """Return the number of PIDs that the pod uses, one per thread, or 0 if it has no cgroup."""
         mount = self._mounts.get("unified" if self.is_v2 else "pids")
         if mount is not None:
             with contextlib.suppress(OSError):
                 return _number(f"{mount}{self.parent(pod_uid, qos)}/pids.current")
-        # Without the controller nothing counts threads.
+        # Without the pids controller, only processes can be counted, not threads.
         return len(self.pids(pod_uid))
 
     def weigh(self, burstable_milli: int) -> None:
-        """Give the QoS classes their weights; best effort pods get what the others leave."""
+        """Set the CPU weights of the QoS cgroups. BestEffort gets the minimum."""
         mount = self._mounts.get("unified" if self.is_v2 else "cpu")
         if mount is None:
             return
@@ -160,13 +165,13 @@ class NodeCgroups:
             self._weights[qos] = shares
 
     def folders(self, pod_uid: str) -> list[str]:
-        """The pod's groups that exist, in every hierarchy."""
+        """Return the pod's existing cgroup directories in every hierarchy."""
         mounts = dict.fromkeys(self._mounts.values())
         found = [mount + self.parent(pod_uid, qos) for mount in mounts for qos in _QOS_FOLDERS]
         return [folder for folder in found if os.path.isdir(folder)]
 
     def remove(self, pod_uid: str) -> None:
-        """What still runs there is killed, as upstream's `tryKillingCgroupProcesses` does."""
+        """Remove the pod's cgroups, first killing what is left in them (upstream `tryKillingCgroupProcesses`)."""
         self._made.pop(pod_uid, None)
         with self._timed("destroy"):
             for folder in self.folders(pod_uid):
@@ -180,7 +185,7 @@ class NodeCgroups:
         return sorted({pid for folder in folders for path, _, _ in os.walk(folder) for pid in _processes(path)})
 
     def kill(self, pod_uid: str, container_id: str = "") -> None:
-        """End what runs there, and what holds it for the runtime: one that hangs keeps the runtime from doing so."""
+        """Kill the processes of a pod or container, and their shims, since a hung shim blocks the runtime."""
         pids = self.pids(pod_uid, container_id)
         for pid in dict.fromkeys([*pids, *filter(None, map(_holder, pids))]):
             log.warning("a process is killed that the runtime cannot end", pid=pid, uid=pod_uid)
@@ -188,9 +193,9 @@ class NodeCgroups:
                 os.kill(pid, signal.SIGKILL)
 
     def usage(self) -> NodeUsage:
-        """Of the whole node: the group that the pods' groups are in. Raises OSError, ValueError.
+        """Return the usage of the node's cgroup. Raises OSError or ValueError if it cannot be read.
 
-        On a v2 machine whose root group is the node's, the kernel has no memory.current there; /proc says it.
+        The v2 root cgroup has no memory.current, so if that is the node's cgroup, memory is read from /proc.
         """
         if self.is_v2:
             folder = self._mounts["unified"] + self._root
@@ -249,7 +254,7 @@ class NodeCgroups:
                 log.warning("huge pages are not limited: the controller hugetlb is not mounted", group=path)
 
     def _enable(self, mount: str, path: str) -> None:
-        """Hand the controllers down to where pods are."""
+        """Enable the controllers in every cgroup from the root down to `path`."""
         steps = [part for part in path.split("/") if part]
         for depth in range(len(steps) + 1):
             folder = "/".join((mount, *steps[:depth]))
@@ -275,14 +280,14 @@ def _number(path: str) -> int:
 
 
 def _pairs(path: str) -> dict[str, int]:
-    """The `name number …` lines of a file."""
+    """Parse a file of `name number …` lines."""
     with open(path, encoding="ascii") as file:
         lines = [line.split() for line in file]
     return {words[0]: int(words[1]) for words in lines if len(words) > 1 and words[1].isdigit()}
 
 
 def _weight(shares: int) -> int:
-    """cpu.shares (2…262144) as cpu.weight (1…10000), as runc converts it."""
+    """Convert cpu.shares (2…262144) to cpu.weight (1…10000), as runc does."""
     return 1 + (shares - 2) * 9999 // 262142
 
 
@@ -300,15 +305,15 @@ def _kill_tree(folder: str) -> None:
 
 
 def _processes(folder: str) -> list[int]:
-    """Without those outside of this node's pid namespace, whose number shows as 0."""
-    # A group that goes while it is read says that there is no such device.
+    """Return a cgroup's PIDs, except those outside this node's PID namespace, which show as 0."""
+    # Reading a cgroup that is being removed fails with ENODEV.
     with contextlib.suppress(OSError), open(f"{folder}/cgroup.procs", encoding="ascii") as file:
         return [pid for pid in map(int, file) if pid > 0]
     return []
 
 
 def _holder(pid: int) -> int:
-    """The runtime's process that a container's first one was started by; 0 for others."""
+    """Return the PID of the process's parent if that is a runtime shim, else 0."""
     with contextlib.suppress(OSError):
         with open(f"/proc/{pid}/stat", encoding="utf-8", errors="replace") as file:
             parent = int(file.read().rpartition(")")[2].split()[1])
@@ -318,7 +323,7 @@ def _holder(pid: int) -> int:
 
 
 def _remove_tree(folder: str) -> None:
-    """rmdir from the leaves up; a group that still has processes is an error."""
+    """Remove a cgroup tree from the leaves up. Raises OSError if a cgroup still has processes."""
     for path, _, _ in os.walk(folder, topdown=False):
         try:
             os.rmdir(path)

@@ -1,4 +1,4 @@
-"""What a real machine says of itself: size, identity, shortages; and whether it has booted since."""
+"""Reads a real machine's capacity, identity and eviction signals, and detects reboots."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ def _read(path: str) -> str:
 
 
 def boot_id() -> str:
-    """Differs after every start of the node: the kernel's boot id, and when the node's first process started.
+    """Return an ID that changes with every node start: the kernel's boot ID plus our parent's start time.
 
-    That keeps this one (`init.py`), as PID 1 of a node that is a namespace of a machine, or beside all others of one
-    that is the machine.
+    The parent is the node's init process (`init.py`). It is PID 1 if the node is a namespace on a machine, and an
+    ordinary process if the node is the whole machine.
     """
     kernel = _read("/proc/sys/kernel/random/boot_id").strip()
     stat = _read(f"/proc/{os.getppid() or 1}/stat")
@@ -36,7 +36,7 @@ def boot_id() -> str:
 
 
 def booted_at() -> float:
-    """When this pid namespace's init started, Unix seconds: the node's boot."""
+    """Return the node's boot time in Unix seconds, which is when this PID namespace's init started."""
     stat, machine = _read("/proc/1/stat"), _read("/proc/stat")
     fields = stat[stat.rfind(")") + 2 :].split()
     boot = next((line.split()[1] for line in machine.splitlines() if line.startswith("btime ")), "0")
@@ -44,7 +44,7 @@ def booted_at() -> float:
 
 
 def meminfo() -> dict[str, int]:
-    """/proc/meminfo in bytes."""
+    """Return the values of /proc/meminfo in bytes."""
     result: dict[str, int] = {}
     for line in _read("/proc/meminfo").splitlines():
         name, _, rest = line.partition(":")
@@ -55,7 +55,7 @@ def meminfo() -> dict[str, int]:
 
 
 def throttle_counters(processors: str = "/sys/devices/system/cpu") -> list[str]:
-    """The folders that tell how often processors ran hot, and so what others compute: a side channel."""
+    """Return the CPUs' thermal throttle directories, which are a side channel on other workloads."""
     return sorted(glob.glob(f"{glob.escape(processors)}/cpu[0-9]*/thermal_throttle"))
 
 
@@ -84,15 +84,15 @@ class MachineFacts:
             stat = os.statvfs(path)
             found[room] = Level(stat.f_bavail * stat.f_frsize, stat.f_blocks * stat.f_frsize)
             if stat.f_files:
-                # Some file systems make inodes as they are needed, and tell of none.
+                # Some filesystems allocate inodes on demand and report a total of zero.
                 found[inodes] = Level(stat.f_favail, stat.f_files)
         return found
 
     def _memory(self) -> Level:
-        """What the node's group may still take; of a machine without groups, what the kernel says."""
+        """Return the memory available to the node's cgroup, or the kernel's figure if cgroups cannot be read."""
         machine = meminfo()
         whole = self._config.node_memory_bytes or machine.get("MemTotal", 0)
-        # Huge pages count in no group's memory, and are nobody else's to have.
+        # Huge pages are not charged to any cgroup's memory, yet they are unavailable for other use.
         huge = machine.get("Hugetlb", 0) * whole // machine.get("MemTotal", whole)
         try:
             room, of_pods = whole - huge - self._cgroups.usage().working_set_bytes, self._cgroups.pods_room_bytes()
@@ -104,7 +104,7 @@ class MachineFacts:
         return self._system
 
     def has_apparmor(self) -> bool:
-        """As runtimes tell it."""
+        """Return whether AppArmor is enabled, using the same check as runtimes do."""
         is_enabled = _read("/sys/module/apparmor/parameters/enabled").startswith("Y")
         return is_enabled and os.path.exists("/sys/kernel/security/apparmor")
 
@@ -135,7 +135,7 @@ def _pretty_name(os_release: str) -> str:
 
 
 class BootMark:
-    """The boot in which this node's agent last ran, in a file."""
+    """A file that records the boot in which this node's kubelet last ran."""
 
     def __init__(self, root_dir: str) -> None:
         self._root_dir = root_dir

@@ -1,10 +1,10 @@
-"""A pod's folders on a real node: logs, the hosts file, and termination messages.
+"""Manages a pod's files on a real node: logs, the hosts file and termination messages.
 
-ROOT/pods/UID/etc-hosts                          the containers' /etc/hosts
-ROOT/pods/UID/allocation.json                    what the pod was granted, and what its containers have
-ROOT/pods/UID/userns                             its range of user and group ids, if it has its own
-ROOT/pods/UID/containers/NAME/termination-N      attempt N's termination log
-LOGS/NAMESPACE_NAME_UID/CONTAINER/N.log          attempt N's log, CRI format; log_links.py leads to it
+- `ROOT/pods/UID/etc-hosts`: the containers' /etc/hosts
+- `ROOT/pods/UID/allocation.json`: the pod's allocated and actual resources
+- `ROOT/pods/UID/userns`: its user and group ID range, if it has a user namespace
+- `ROOT/pods/UID/containers/NAME/termination-N`: attempt N's termination log
+- `LOGS/NAMESPACE_NAME_UID/CONTAINER/N.log`: attempt N's log in CRI format, which log_links.py links to
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ FALLBACK_BYTES = 2048
 FALLBACK_LINES = 80
 DEFAULT_TERMINATION_PATH = "/dev/termination-log"
 SWEEPS = 6
-"""How many a log outlives its pod, for those who collect it: a minute, as with upstream's garbage collection."""
+"""How many sweeps logs outlive their pod, for log collectors: a minute, as with upstream's garbage collection."""
 
 
 class NodeFiles:
@@ -43,13 +43,13 @@ class NodeFiles:
         self._ids = IdRanges(self._pods, ids_per_pod)
         self._logs = pod_log_dir
         self._ended: dict[str, int] = {}
-        """Pods of which only logs are left, and how many sweeps those stay."""
+        """The sweeps remaining for each pod of which only logs are left."""
         self._links = LogLinks(os.path.join(os.path.dirname(pod_log_dir), "containers"))
         self._cluster_domain = cluster_domain
         self._resolv_conf = resolv_conf
 
     def prepare(self, pod: JsonObject) -> str:
-        self._ended.pop(meta.uid(pod), None)  # a static pod may come back with its uid
+        self._ended.pop(meta.uid(pod), None)  # A static pod may return with the same UID.
         os.makedirs(self._pods, mode=0o750, exist_ok=True)
         os.makedirs(os.path.join(self._pods, meta.uid(pod)), mode=0o750, exist_ok=True)
         folder = self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod))
@@ -142,7 +142,7 @@ class NodeFiles:
 
     def node_dns(self) -> Dns:
         if not self._resolv_conf:
-            return Dns(("127.0.0.1",))  # as the kubelet: without any, the runtime would copy the node's own
+            return Dns(("127.0.0.1",))  # As upstream. With none, the runtime would copy the node's.
         try:
             with open(self._resolv_conf, encoding="utf-8", errors="replace") as file:
                 return parse_resolv_conf(file.read(64 << 10))
@@ -221,7 +221,7 @@ def _head(path: str, size_bytes: int) -> str:
 
 
 def _last_lines(path: str) -> str:
-    """The end of a container's log as it was written: at most 80 lines or 2048 bytes."""
+    """Return the tail of a container's log as plain text, at most 80 lines and 2048 bytes."""
     try:
         with open(path, "rb") as file:
             size = os.fstat(file.fileno()).st_size

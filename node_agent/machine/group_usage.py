@@ -1,8 +1,7 @@
-"""What a control group used, as the kernel counts it, on v1 and v2 machines alike: read when somebody asks, never
-kept.
+"""Reads a cgroup's usage counters on v1 and v2 machines, on demand and without caching.
 
-A scrape reads some hundred groups, so each file is opened once and read without Python's layers. What a kernel does
-not count is None. Names and meanings are cAdvisor's (`container/libcontainer/handler.go`).
+A scrape reads hundreds of cgroups, so each file is opened once and read with raw system calls. Values that the kernel
+does not track are None. Names and meanings follow cAdvisor (`container/libcontainer/handler.go`).
 """
 
 from __future__ import annotations
@@ -16,12 +15,12 @@ from typing import Final
 MOST_BYTES: Final = 64 << 10
 TICK_NS: Final = 10**9 // os.sysconf("SC_CLK_TCK")
 UNLIMITED: Final = 1 << 62
-"""A v1 group without a limit shows one near this."""
+"""A v1 cgroup without a limit reports one above this value."""
 
 
 @dataclass
 class Transfers:
-    """Of one disk."""
+    """The I/O counters of one disk."""
 
     reads: int = 0
     writes: int = 0
@@ -31,28 +30,28 @@ class Transfers:
 
 @dataclass(frozen=True)
 class Limits:
-    """How a group fares with what it may use. Reading it costs more than all the rest."""
+    """A cgroup's limits, throttling and other details, which cost more to read than all the rest."""
 
     user_ns: int
     system_ns: int
     periods: int
-    """Of enforcement, and in how many of them it had to wait for the next one."""
+    """The number of CFS enforcement periods that have elapsed."""
     throttled_periods: int
     throttled_ns: int
     memory_bytes: int
-    """0: none."""
+    """The memory limit; 0 means none."""
     threads: int | None
     out_of_memory: int | None
-    """How many processes were killed for it."""
+    """The number of OOM kills."""
     disks: Mapping[str, Transfers] = field(default_factory=dict)
-    """By device, such as /dev/sda."""
+    """The I/O counters by device, such as /dev/sda."""
 
 
 @dataclass(frozen=True)
 class GroupUsage:
     cpu_ns: int
     memory_bytes: int
-    """Caches too."""
+    """The memory in use, including caches."""
     working_set_bytes: int
     rss_bytes: int
     cache_bytes: int
@@ -61,21 +60,21 @@ class GroupUsage:
     page_faults: int
     major_page_faults: int
     limits: Limits | None = None
-    """None when it was not asked for."""
+    """None unless it was requested."""
 
 
 class GroupReader:
     def __init__(self, mounts: Mapping[str, str], *, is_v2: bool) -> None:
-        """`mounts` are those of `argosy.node_agent.machine.cgroups.hierarchies`."""
+        """Create the reader. `mounts` comes from `argosy.node_agent.machine.cgroups.hierarchies`."""
         self._mounts = mounts
         self._is_v2 = is_v2
 
     def read(self, group: str, *, limits: bool = False) -> GroupUsage:
-        """`group` is a path from the hierarchies' root. Raises OSError when it is gone, ValueError."""
+        """Read the usage of the cgroup at the path `group`. Raises OSError if it is gone, or ValueError."""
         return self._read_v2(group, limits) if self._is_v2 else self._read_v1(group, limits)
 
     def processes(self, group: str) -> list[int]:
-        """Those that are in the group itself. Raises OSError."""
+        """Return the PIDs in the cgroup itself, not in its children. Raises OSError if it is gone."""
         mount = self._mounts["unified" if self._is_v2 else "memory"]
         return [int(word) for word in _read(f"{mount}{group}/cgroup.procs").split()]
 
@@ -130,7 +129,7 @@ class GroupReader:
         )
 
     def _disks_v1(self, group: str) -> dict[str, Transfers]:
-        """Version 1 counts what goes to the disk at once, not what its caches write later."""
+        """Return I/O counters by device. cgroup v1 does not count delayed writeback from the page cache."""
         found: dict[str, Transfers] = {}
         if "blkio" not in self._mounts:
             return found
@@ -141,7 +140,7 @@ class GroupReader:
         ):
             lines = _optional_text(f"{folder}.{file}").splitlines()
             if len(lines) < 2:
-                # Only the sum, of nothing.
+                # The file has only the total line, so there was no I/O.
                 break
             for line in lines:
                 words = line.split()
@@ -179,7 +178,7 @@ def _disks_v2(path: str) -> dict[str, Transfers]:
 
 @lru_cache(256)
 def device(number: str) -> str:
-    """The path of a disk by its `MAJOR:MINOR`; that itself where the machine does not tell."""
+    """Return the device path for `MAJOR:MINOR`, or that number itself if sysfs has no name for it."""
     for line in _optional_text(f"/sys/dev/block/{number}/uevent").splitlines():
         if line.startswith("DEVNAME="):
             return f"/dev/{line[8:]}"
@@ -187,7 +186,7 @@ def device(number: str) -> str:
 
 
 def _read(path: str) -> str:
-    """Raises OSError."""
+    """Read a small file with a single system call. Raises OSError on failure."""
     fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:
         return os.read(fd, MOST_BYTES).decode("ascii", "replace")
@@ -212,6 +211,6 @@ def _number(path: str) -> int:
 
 
 def _pairs(path: str) -> dict[str, int]:
-    """The `name number` lines of a file."""
+    """Parse a file of `name number` lines."""
     words = _read(path).split()
     return {name: int(value) for name, value in zip(words[::2], words[1::2], strict=False) if value.isdigit()}

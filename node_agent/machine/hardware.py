@@ -1,4 +1,4 @@
-"""Reads how a real machine is built from /sys: CPUs, NUMA nodes and huge pages."""
+"""Reads a real machine's topology from /sys: CPUs, NUMA nodes and huge pages."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ SYS = "/sys"
 
 
 def _read(path: str) -> str:
-    """Empty for what this kernel does not tell."""
+    """Return the file's content, or "" if this kernel does not provide it."""
     try:
         with open(path, encoding="ascii") as file:
             return file.read().strip()
@@ -23,13 +23,13 @@ def _read(path: str) -> str:
 
 
 def _numbered(folder: str, before: str, after: str = "") -> dict[int, str]:
-    """The paths in a folder whose names are a number between two words."""
+    """Return the paths in `folder` that are named `before` + number + `after`, by number."""
     paths = glob.glob(f"{glob.escape(folder)}/{before}[0-9]*{after}")
     return dict(sorted((int(re.sub(r"\D", "", os.path.basename(path))), path) for path in paths))
 
 
 def pools(folder: str = f"{SYS}/kernel/mm") -> dict[str, int]:
-    """Bytes of huge pages by their resource's name, of the machine or of one NUMA node's folder."""
+    """Return the bytes of huge pages by resource name, for the machine or for one NUMA node's directory."""
     return {
         huge_pages.resource_name(kibibytes << 10): int(_read(f"{path}/nr_hugepages") or 0) * (kibibytes << 10)
         for kibibytes, path in _numbered(f"{folder}/hugepages", "hugepages-", "kB").items()
@@ -37,8 +37,9 @@ def pools(folder: str = f"{SYS}/kernel/mm") -> dict[str, int]:
 
 
 def layout(cpus: Iterable[int], memory_bytes: int, share: float = 1.0, root: str = SYS) -> Layout:
-    """Of the `cpus` that may be used. A node that has only a `share` of the machine's `memory_bytes` has that share
-    of each NUMA node's."""
+    """Return the topology of the usable `cpus`. A node with a `share` of the memory gets that share of each NUMA
+    node.
+    """
     folders = _numbered(f"{root}/devices/system/node", "node")
     numa: dict[int, NumaNode] = {}
     for node, folder in folders.items():

@@ -1,7 +1,7 @@
-"""The node's user and group ids that pods with `hostUsers: false` get for their own (upstream pkg/kubelet/userns).
+"""Allocates user and group ID ranges to pods with `hostUsers: false` (upstream pkg/kubelet/userns).
 
-ROOT/pods/UID/userns records a pod's range, in the kubelet's format. The records are all the state there is: a range
-is free again when its pod's folder is gone.
+ROOT/pods/UID/userns records a pod's range in upstream's format. These files are the only state: a range is free again
+once its pod's directory is gone.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ from argosy.node_agent.runtime.interface import IdRange
 
 RECORD: Final = "userns"
 OWNER: Final = "kubelet"
-"""Whose line in /etc/subuid and /etc/subgid narrows what is handed out."""
+"""The user whose entries in /etc/subuid and /etc/subgid restrict the IDs to allocate."""
 NO_ID: Final = (1 << 32) - 1
-"""The kernel maps no range that includes it."""
+"""The invalid ID. The kernel rejects any range that includes it."""
 
 
 class IdRanges:
@@ -29,7 +29,7 @@ class IdRanges:
         self._etc = etc
 
     def of(self, uid: str) -> IdRange:
-        """The pod's range, which it keeps for life. Raises ConfigError, OSError."""
+        """Return the pod's permanent range, allocating it if needed. Raises ConfigError or OSError on failure."""
         found = self._recorded(uid)
         if found is None:
             found = self._free(uid)
@@ -45,11 +45,14 @@ class IdRanges:
         except (FileNotFoundError, NotADirectoryError):
             return None
         except (ValueError, KeyError, TypeError):
-            # Its range may be in use, so nobody can be given another one safely.
+            # Its unknown range may be in use, so no other can be allocated safely.
             raise ConfigError(f"invalid user namespace mappings file {path}: delete the pod {uid}") from None
 
     def _free(self, uid: str) -> IdRange:
-        """The search begins by the uid, as nodes on one machine share its ids and know nothing of each other."""
+        """Find a free range.
+
+        The search starts at a hash of the UID, as nodes on one machine share IDs uncoordinated.
+        """
         allowed, length = self._allowed(), self._length
         taken = [found for other in os.listdir(self._pods) if (found := self._recorded(other))]
         count = min(allowed.length, NO_ID - allowed.host_id) // length
@@ -64,7 +67,9 @@ class IdRanges:
         )
 
     def _allowed(self) -> IdRange:
-        """All but the first range, in which the node's own users are, unless the administrator says which."""
+        """Return the allocatable IDs: the configured ones, or else all but the first range, which holds the node's
+        users.
+        """
         users, groups = self._subordinate("subuid"), self._subordinate("subgid")
         if not users and not groups:
             return IdRange(self._length, NO_ID - self._length)

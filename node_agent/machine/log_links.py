@@ -1,7 +1,7 @@
-"""Links to containers' logs where log collectors look for them: /var/log/containers/POD_NAMESPACE_CONTAINER-ID.log.
+"""Maintains the symlinks that log collectors read: /var/log/containers/POD_NAMESPACE_CONTAINER-ID.log.
 
-Fluent Bit, Fluentd, Filebeat, Promtail and others read pod, namespace, container and id from the link's name (source:
-upstream pkg/kubelet/kuberuntime/legacy.go). A link lives as long as its log.
+Fluent Bit, Fluentd, Filebeat, Promtail and others parse the pod, namespace, container and ID from the link's name
+(upstream pkg/kubelet/kuberuntime/legacy.go). A link lives as long as its log.
 """
 
 from __future__ import annotations
@@ -13,26 +13,26 @@ from argosy import logs
 
 SUFFIX: Final = ".log"
 MAX_NAME_BYTES: Final = 255
-"""Of a file, on Linux' file systems."""
+"""The maximum length of a file name on Linux filesystems."""
 
 log = logs.get("node_agent.machine.log_links")
 
 
 def link_name(pod: str, namespace: str, container: str, container_id: str) -> str:
-    """What does not fit a file's name is cut off at the end."""
+    """Return the link's file name, truncated before the suffix if it is too long."""
     return f"{pod}_{namespace}_{container}-{container_id}"[: MAX_NAME_BYTES - len(SUFFIX)] + SUFFIX
 
 
 class LogLinks:
-    """The links of one folder; it is read once, and what leads nowhere goes then."""
+    """The links in one directory. It is scanned once, and dangling links are removed then."""
 
     def __init__(self, folder: str) -> None:
         self._folder = folder
         self._found: dict[str, dict[str, str]] | None = None
-        """By the pod's log folder: each log's links' names, by the log's path below it."""
+        """The link names, by pod log directory and then by the log's path below it."""
 
     def add(self, log_path: str, name: str) -> None:
-        """Idempotent. A log that is not there gets none, and one that cannot be made stops no container."""
+        """Link to a log if it exists. Idempotent. A failure is only logged, so that it stops no container."""
         folder, own = _split(log_path)
         links = self._links()
         if links.get(folder, {}).get(own) == name or not os.path.exists(log_path):
@@ -48,14 +48,14 @@ class LogLinks:
         links.setdefault(folder, {})[own] = name
 
     def drop(self, log_path: str) -> None:
-        """Of one log. Raises OSError."""
+        """Remove the link to one log. Raises OSError on failure."""
         folder, own = _split(log_path)
         name = self._links().get(folder, {}).pop(own, "")
         if name:
             _unlink(os.path.join(self._folder, name))
 
     def drop_pod(self, log_folder: str) -> None:
-        """Of all logs below a pod's folder. Raises OSError."""
+        """Remove the links to all logs in a pod's log directory. Raises OSError on failure."""
         for name in self._links().pop(log_folder, {}).values():
             _unlink(os.path.join(self._folder, name))
 
@@ -80,7 +80,7 @@ class LogLinks:
 
 
 def _split(log_path: str) -> tuple[str, str]:
-    """The pod's folder, and CONTAINER/N.log."""
+    """Split a log path into the pod's directory and CONTAINER/N.log."""
     container, number = os.path.split(log_path)
     folder, name = os.path.split(container)
     return folder, f"{name}/{number}"

@@ -1,7 +1,7 @@
-"""Rotation of containers' logs by size, without losing a line: N.log becomes N.log.NUMBER, and the oldest go.
+"""Rotates container logs by size without losing lines: N.log becomes N.log.NUMBER, and the oldest are deleted.
 
-The runtime writes on into the file that was moved aside until it opens the log anew. Should that fail, the file gets
-its name back (source: upstream pkg/kubelet/logs/container_log_manager.go).
+The runtime keeps writing to the renamed file until it reopens the log. If reopening fails, the file is renamed back
+(upstream pkg/kubelet/logs/container_log_manager.go).
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ class LogRotator:
         self._max_bytes = max_bytes
         self._max_files = max(2, max_files)
         self._unsure: set[str] = set()
-        """Containers whose logs the runtime may or may not have opened anew."""
+        """The containers whose logs the runtime may or may not have reopened."""
 
     async def keep(self, container: ContainerStatus, reopen: Callable[[str], Awaitable[None]]) -> None:
         path = container.log_path
@@ -30,10 +30,10 @@ class LogRotator:
             return
         try:
             if container.id in self._unsure or _size(path) is None:
-                await reopen(container.id)  # an agent may have ended half-way
+                await reopen(container.id)  # A previous kubelet may have died mid-rotation.
                 self._unsure.discard(container.id)
             if (_size(path) or 0) >= self._max_bytes:
-                # The oldest go first: on a full disk that makes room for the new log. One stays for its number.
+                # Delete old logs first, to make room on a full disk. Keep one, so that the numbering continues.
                 await asyncio.to_thread(_drop_oldest, path, max(1, self._max_files - 2))
                 await self._rotate(container, reopen)
                 await asyncio.to_thread(_drop_oldest, path, self._max_files - 1)
@@ -42,7 +42,7 @@ class LogRotator:
             log.warning("a container's log is not rotated yet", container=container.name, error=error)
 
     async def _rotate(self, container: ContainerStatus, reopen: Callable[[str], Awaitable[None]]) -> None:
-        """Raises RuntimeFailure, OSError."""
+        """Rename the log and have the runtime reopen it. Raises RuntimeFailure or OSError on failure."""
         path = container.log_path
         moved = f"{path}.{max(rotated_logs.old_logs(path), default=0) + 1}"
         os.rename(path, moved)
@@ -54,7 +54,7 @@ class LogRotator:
         log.info("container log rotated", container=container.name, id=container.id[:12])
 
     def _put_back(self, container: ContainerStatus, moved: str) -> None:
-        """Unless there is a new log already: then the runtime did more than it said. Raises OSError."""
+        """Undo the rename, unless the runtime created a new log despite its error. Raises OSError on failure."""
         try:
             os.link(moved, container.log_path)
         except FileExistsError:
@@ -71,7 +71,7 @@ def _drop_oldest(path: str, kept: int) -> None:
 
 
 def _size(path: str) -> int | None:
-    """In bytes; None where there is no such file. Raises OSError."""
+    """Return the file's size in bytes, or None if it does not exist. Other OSErrors propagate."""
     try:
         return os.path.getsize(path)
     except FileNotFoundError:

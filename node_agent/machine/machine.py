@@ -1,4 +1,4 @@
-"""The machine under a node agent: what a hollow node replaces."""
+"""The kubelet's dependencies on its machine, which a hollow node replaces with fakes."""
 
 from __future__ import annotations
 
@@ -28,23 +28,25 @@ from argosy.wire.http import HttpClient
 
 class NodeNetwork(AddressLeases, Protocol):
     def configure(self, pod_cidrs: Sequence[str]) -> None:
-        """Hand the node's pod ranges to the runtime; idempotent. Raises OSError."""
+        """Configure the runtime's network with the node's pod CIDRs. Idempotent. Raises OSError on failure."""
 
     def follow_tunnel(self) -> None:
-        """Give new pods another MTU when the tunnel to other segments has come or gone. Raises OSError."""
+        """Update new pods' MTU if the tunnel to other subnets has appeared or gone. Raises OSError on failure."""
 
 
 class Logs(Protocol):
-    """Keeps containers' logs small."""
+    """Rotates container logs."""
 
     async def keep(self, container: ContainerStatus, reopen: Callable[[str], Awaitable[None]]) -> None:
-        """Rotate a running container's log where it is large. `reopen` has the runtime open the log anew, by the
-        container's id. What fails is tried again the next time."""
+        """Rotate a running container's log if it is too large. Failures are retried on the next call.
+
+        `reopen` takes a container ID and makes the runtime reopen its log.
+        """
 
 
 class Boots(Protocol):
     def is_new(self) -> bool:
-        """Whether the node has started since the last call of `remember`: nothing that ran then runs now."""
+        """Return whether the node has rebooted since `remember` was last called."""
 
     def remember(self) -> None: ...
 
@@ -61,64 +63,64 @@ class Machine:
     http: HttpClient
     boots: Boots
     pulls: Store = field(default_factory=MemoryStore)
-    """Remembers who may use which image."""
+    """Records which pods may use which image."""
     keyrings: Sequence[Keyring] = ()
-    """The node's own logins for registries."""
+    """The node's own registry credentials."""
     stops: Store = field(default_factory=MemoryStore)
-    """Remembers when the node last stopped in order."""
+    """Records the times of the last graceful shutdown."""
     claims: Store = field(default_factory=MemoryStore)
-    """Remembers which ResourceClaims are prepared, and their drivers."""
+    """Records the prepared ResourceClaims and their drivers."""
     metrics: AgentMetrics = field(default_factory=AgentMetrics)
     assignments: Assignments = field(default_factory=Assignments)
-    """Devices, CPUs and memory that containers have to themselves."""
+    """Assigns exclusive devices, CPUs and memory to containers."""
     shims: Shims | None = None
     logs: Logs | None = None
     manifests: Sequence[Source] | None = None
-    """Of static pods. None: the node knows nothing of such pods, and takes a mirror for a pod like others."""
+    """The sources of static pods. If None, there are none, and mirror pods are treated as ordinary pods."""
     local_path_dir: str = ""
-    """Where claims' volumes are made on this node's disk; empty: nowhere."""
+    """The directory for local-path volumes; empty disables the provisioner."""
     cgroup_folders: Callable[[str], list[str]] = field(default=lambda _pod_uid: [])
-    """A pod's groups in every hierarchy."""
+    """Returns a pod's cgroup directories in every hierarchy."""
     plugins: PluginRegistry | None = None
-    """Where drivers of volumes and devices register; None: nowhere."""
+    """The registry for volume and device plugins; None disables them."""
 
 
 @dataclass(frozen=True)
 class NodeLinks:
-    """What ties a part of the agent to the cluster, and to the node's pods."""
+    """Gives a kubelet component access to the cluster and to the node's pods."""
 
     node_name: str
     host: Host
     client: Client
     recorder: EventRecorder
     node: AnyInformer
-    """Of this Node alone."""
+    """The informer that watches only this Node."""
     wake: Callable[[str], None]
-    """Has a pod looked at again, by its uid."""
+    """Triggers a sync of the pod with the given UID."""
 
 
 class VolumesOf(Protocol):
     def __call__(self, source: ObjectSource, links: NodeLinks) -> Volumes:
-        """The node's volumes, reading ConfigMaps, Secrets and tokens from `source`."""
+        """Return the node's volume manager, which reads ConfigMaps, Secrets and tokens from `source`."""
 
 
 class ObjectSource(Protocol):
-    """Objects that pods refer to."""
+    """Fetches the objects that pods refer to."""
 
     async def config_map(self, namespace: str, name: str) -> JsonObject | None:
-        """None when it does not exist. Raises ApiError."""
+        """Return the ConfigMap, or None if it does not exist. Raises ApiError if the request fails."""
 
     async def secret(self, namespace: str, name: str) -> JsonObject | None:
-        """None when it does not exist. Raises ApiError."""
+        """Return the Secret, or None if it does not exist. Raises ApiError if the request fails."""
 
     async def claim(self, namespace: str, name: str) -> JsonObject | None:
-        """A PersistentVolumeClaim; None when it does not exist. Raises ApiError."""
+        """Return the PVC, or None if it does not exist. Raises ApiError if the request fails."""
 
     async def volume(self, name: str) -> JsonObject | None:
-        """A PersistentVolume; None when it does not exist. Raises ApiError."""
+        """Return the PersistentVolume, or None if it does not exist. Raises ApiError if the request fails."""
 
     def node_labels(self) -> Mapping[str, str]:
-        """Of this node."""
+        """Return this node's labels."""
 
     async def token(self, pod: JsonObject, audience: str, expiration_s: int) -> tuple[str, float]:
-        """A service account token bound to the pod, and when it expires (Unix seconds). Raises ApiError."""
+        """Return a service account token bound to the pod, and its expiry in Unix seconds. May raise ApiError."""

@@ -1,7 +1,7 @@
-"""The node's CNI configuration: pods on a bridge, addresses from the node's pod range, host ports, bandwidth.
+"""Writes the node's CNI configuration: a pod bridge, addresses from the pod CIDR, host ports and bandwidth limits.
 
-The runtime's CNI plugins do the work (bridge, host-local, portmap, bandwidth); this file only says how, once the
-node's range is known. Service routing is the proxy's, addresses leave the node unmasked.
+The runtime's CNI plugins (bridge, host-local, portmap, bandwidth) do the work; this module only configures them, once
+the pod CIDR is known. The proxy routes Services, and pod traffic leaves the node without masquerading.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ FILE_NAME = "10-argosy.conflist"
 
 
 def conflist(pod_cidrs: Sequence[str], data_dir: str, mtu: int) -> JsonObject:
-    """Raises ValueError for a malformed range."""
+    """Return the CNI conflist for the pod CIDRs. Raises ValueError if one is malformed."""
     networks = [ipaddress.ip_network(cidr) for cidr in pod_cidrs]
     routes = [{"dst": "0.0.0.0/0" if network.version == 4 else "::/0"} for network in networks]
     bridge: JsonObject = {
         "type": "bridge",
         "bridge": POD_BRIDGE,
         "isGateway": True,
-        # A node that was deleted and comes back may get another range while its bridge is there.
+        # A recreated Node may get a different pod CIDR while its bridge still exists.
         "forceAddress": True,
         "ipMasq": False,
         "hairpinMode": True,
@@ -46,7 +46,7 @@ def conflist(pod_cidrs: Sequence[str], data_dir: str, mtu: int) -> JsonObject:
 
 
 def write(conf_dir: str, content: JsonObject) -> bool:
-    """Replace the configuration at once; whether it changed. Raises OSError."""
+    """Replace the configuration atomically, and return whether it changed. Raises OSError on failure."""
     text = json.dumps(content, indent=2) + "\n"
     path = os.path.join(conf_dir, FILE_NAME)
     try:
@@ -64,7 +64,7 @@ def write(conf_dir: str, content: JsonObject) -> bool:
 
 
 def leases(data_dir: str) -> dict[str, str]:
-    """Sandbox id by address, as host-local holds them."""
+    """Return host-local's leases as sandbox IDs by address."""
     folder = os.path.join(data_dir, NETWORK_NAME)
     found: dict[str, str] = {}
     try:
@@ -86,6 +86,6 @@ def leases(data_dir: str) -> dict[str, str]:
 
 
 def free(data_dir: str, address: str) -> None:
-    """Raises OSError."""
+    """Delete an address's lease if it exists. Raises OSError on failure."""
     with contextlib.suppress(FileNotFoundError):
         os.unlink(os.path.join(data_dir, NETWORK_NAME, address))

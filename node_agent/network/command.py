@@ -1,6 +1,6 @@
-"""Running the kernel's own tools (iptables-restore, nft, conntrack) with input and a limit on time.
+"""Runs networking tools (iptables-restore, nft, conntrack) with input and a timeout.
 
-Arguments are lists made by this package, never a shell line. Called by the appliers; tests of the Proxy hand in
+Arguments are lists built by this package, never a shell line. The appliers call it; tests of the Proxy pass in
 appliers that run nothing.
 """
 
@@ -21,11 +21,14 @@ WRITERS: Final[deque[int]] = deque(maxlen=16)
 
 
 class CommandError(Exception):
-    """A tool that failed; the text says which and what it printed."""
+    """A tool failed. The message names it and includes its error output."""
 
 
 async def run(arguments: Sequence[str], text: str = "", *, allowed: Sequence[int] = (0,)) -> str:
-    """What the tool printed. Raises CommandError for other exit codes, a missing tool, or too long a run."""
+    """Run a tool and return its stdout.
+
+    Raises CommandError if it is missing, times out or exits with another code.
+    """
     try:
         done = await asyncio.to_thread(_run, arguments, text)
     except OSError as error:
@@ -39,7 +42,7 @@ async def run(arguments: Sequence[str], text: str = "", *, allowed: Sequence[int
 
 
 def _run(arguments: Sequence[str], text: str) -> subprocess.CompletedProcess[bytes]:
-    """In a thread: the standard library starts a process by vfork, where the event loop would fork."""
+    """Run the tool with `subprocess`, which uses vfork where the event loop would fork. Call it in a thread."""
     pipe = subprocess.PIPE
     with subprocess.Popen(list(arguments), stdin=pipe, stdout=pipe, stderr=pipe) as process:
         if text:

@@ -1,7 +1,7 @@
-"""Pods with addresses of a range that their node had before: nobody finds the way to them.
+"""Handles pods whose addresses belong to the node's previous pod CIDR and are therefore unreachable.
 
-A Node that is deleted while its agent runs comes back, and its pods go on. When it gets another range of addresses,
-their sandboxes are ended, and the pods' workers make them anew, as after any sandbox that is lost.
+A Node deleted while its kubelet runs is recreated, and its pods keep running. If it gets a different pod CIDR, their
+sandboxes are stopped, and the pod workers recreate them like any lost sandbox.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ log = logs.get("node_agent.network.former_range")
 
 
 async def end_sandboxes_outside(runtime: Runtime, cidrs: Sequence[str]) -> None:
-    """`cidrs` are the node's own. Raises RuntimeFailure."""
+    """Stop the sandboxes with addresses outside the node's `cidrs`. Raises RuntimeFailure on failure."""
     networks = [ipaddress.ip_network(cidr) for cidr in cidrs]
     for listed in await runtime.list_sandboxes():
         if not listed.ready:
@@ -35,8 +35,11 @@ async def end_sandboxes_outside(runtime: Runtime, cidrs: Sequence[str]) -> None:
 
 
 def drop_former_gateways(cidrs: Sequence[str]) -> None:
-    """The bridge plugin replaces the bridge's IPv4 address, but adds to those of IPv6: the former range would stay on
-    this link, whichever node has it now."""
+    """Remove the pod bridge's IPv6 addresses from previous pod CIDRs.
+
+    The bridge plugin replaces the IPv4 address but only adds IPv6 ones, so the old CIDR would stay routed to this
+    link.
+    """
     own = of_family(cidrs, IPV6)
     if not own:
         return

@@ -1,4 +1,4 @@
-"""The link that a node reaches the others by. Pods send no larger packets than it carries."""
+"""Finds the MTU of the interface that connects the node to the others, which limits its pods' packet size."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ TIMEOUT_S: Final = 30.0
 
 
 def link_mtu(address: str) -> int:
-    """Of the link that has this address; 0 when none has, or it is loopback."""
+    """Return the MTU of the interface with this address, or 0 if there is none or it is loopback."""
     command = ["ip", "-json", "addr", "show", "to", address]
     try:
         links = json.loads(subprocess.run(command, capture_output=True, check=True, timeout=TIMEOUT_S).stdout or "[]")

@@ -1,4 +1,4 @@
-"""A real node's pod network: CNI configuration, and address leases that a crash left behind."""
+"""Manages a real node's pod network: its CNI configuration, and the address leases leaked by a crash."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class CniNetwork:
         self._pod_cidrs, self._had_tunnel = pod_cidrs, has_tunnel
 
     def follow_tunnel(self) -> None:
-        """Pods that run keep their MTU: their TCP is clamped at the tunnel, and of the rest they hear by ICMP."""
+        """Reconfigure if the tunnel changed. Running pods keep their MTU and rely on TCP MSS clamping and ICMP."""
         if self._pod_cidrs and self._has_tunnel() != self._had_tunnel:
             self.configure(self._pod_cidrs)
 

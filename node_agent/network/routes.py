@@ -1,6 +1,6 @@
-"""Tells `argosy.pod_network` who this node's peers are: the other nodes, and control planes that are machines.
+"""Feeds this node's peers to `argosy.pod_network`: the other nodes, and control planes on their own machines.
 
-The proxy's process does it, for a node's own identity may read no other Node.
+It runs in the proxy's process, because a kubelet's identity may not read other Nodes.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from argosy.pod_network.pod_routes import PodRoutes
 
 
 def _essence(node: JsonObject) -> JsonObject:
-    """What routes are made of."""
+    """Strip a Node down to the fields that routes need."""
     metadata = {"name": meta.name(node), "uid": meta.uid(node), "resourceVersion": meta.resource_version(node)}
     status = {"addresses": meta.status(node).get("addresses")}
     return {"metadata": metadata, "spec": {"podCIDRs": pod_cidrs(node)}, "status": status}
 
 
 class NodeRoutes:
-    """`run` lasts until cancelled."""
+    """Keeps the routes to the node's peers up to date until `run` is cancelled."""
 
     def __init__(
         self,
@@ -39,8 +39,11 @@ class NodeRoutes:
         is_machine: bool = False,
         failed: Callable[[str], None] = lambda _: None,
     ) -> None:
-        """Of a cluster on one machine the LAN's router leads the control plane to pods; on several, each control
-        plane is an end of the tunnel. `failed` hears why routes are not complete."""
+        """Set up the watches. `failed` is called with the reason when routes are incomplete.
+
+        On a single machine, the LAN's router connects the control plane to pods. On several (`is_machine`), each
+        control plane is a tunnel endpoint.
+        """
         self._own_name = own_name
         self._routes = routes
         self._is_machine = is_machine

@@ -1,10 +1,10 @@
-"""All that decides which traffic a node's pods may have, and the rules that follow from it; pure.
+"""Compiles NetworkPolicies, pods and namespaces into the rules for a node's pods. It does no I/O.
 
-`Enforcer` feeds it with changes (`set_pod`, `set_namespace`, `set_policy`) and asks for the whole state
-(`desired_rules`), of which `PolicyTableState` makes statements for the kernel. A change costs the
-selectors that this node's pods use and the pods of one namespace, never all pods; only a selector that is new looks
-through the pods of the namespaces that it is for. Peers are sets of addresses that all rules share; a chain is named
-after what it holds, so that pods with the same rules share one and a chain never changes.
+`Enforcer` feeds it changes (`set_pod`, `set_namespace`, `set_policy`) and reads the result (`desired_rules`), which
+`PolicyTableState` turns into nftables statements. The cost of a change depends on the selectors that this node's pods
+use and on the pods of one namespace, never on all pods; only a new selector scans the pods of its namespaces. Peers
+are address sets shared by all rules. A chain is named after its content, so pods with the same rules share one and a
+chain never changes.
 """
 
 from __future__ import annotations
@@ -20,61 +20,62 @@ from argosy.network_policy.policy import LAST_PORT, Block, NamedPort, Peer, Pod,
 
 T = TypeVar("T")
 Direction = Literal["from", "to"]
-"""Which end of the traffic the pod is: `from` is its egress, `to` its ingress."""
+"""The pod's end of the traffic: `from` is its egress, `to` its ingress."""
 DIRECTIONS: Final[tuple[Direction, ...]] = ("from", "to")
 Members = Peer | NamedPort
-"""What a set holds: the addresses of a peer, or address and port of all pods that have a port of a name."""
+"""A set's content: a peer's addresses, or the address and port of every pod that has a named port."""
 NOTHING: Final[frozenset[tuple[str, int]]] = frozenset()
 
 
 @dataclass(frozen=True)
 class Match:
-    """Allows packets for which all that is given holds."""
+    """A rule that allows the packets that match all of its set fields."""
 
     peer: Peer | Block | None = None
     protocol: str = ""
     ports: tuple[tuple[int, int], ...] = ()
-    """Ranges, without overlaps; none: any port."""
+    """Non-overlapping port ranges; empty means any port."""
     named: NamedPort | None = None
 
 
 Chain = tuple[Match, ...]
-"""Packets that no match allows are dropped."""
+"""A pod's matches for one direction. Packets that none allows are dropped."""
 
 
 @dataclass(frozen=True)
 class DesiredRules:
-    """The state of a node's rules."""
+    """The complete desired state of a node's policy rules."""
 
     verdicts: Mapping[Direction, Mapping[str, Chain]] = field(default_factory=dict)
-    """Address of a pod to its chain; one that is missing is not isolated in that direction."""
+    """The chains by direction and pod address. An address without one is not isolated in that direction."""
     sets: Mapping[Members, frozenset[tuple[str, int]]] = field(default_factory=dict)
-    """(address, port or 0); the same object as before when nothing changed."""
+    """Each set's (address, port or 0) elements. An unchanged set is the same object as before."""
     known: frozenset[str] = frozenset()
-    """Addresses of this node's pods."""
+    """The addresses of this node's pods."""
     hold: bool = False
-    """A pod that a policy selects has no address yet: addresses that are not known have to wait."""
+    """Whether to block unknown addresses, because a pod that a policy selects has no address yet."""
 
 
 class PolicyCompiler:
     def __init__(self, node: str) -> None:
         self._node = node
         self._pods: dict[str, dict[str, Pod]] = {}
-        """Of the whole cluster, by namespace: any of them may be a peer."""
+        """All pods in the cluster by namespace, since any of them may be a peer."""
         self._namespaces: dict[str, Mapping[str, str]] = {}
         self._policies: dict[str, dict[str, Policy]] = {}
         self._built_in: dict[str, BuiltIn] = {}
         self._local: dict[str, dict[str, Pod]] = {}
-        """Those of `_pods` that are on this node: only they have chains."""
+        """The pods on this node, which are the only ones with chains."""
         self._chains: dict[str, dict[Direction, Chain]] = {}
-        """Of each local pod that is isolated."""
+        """The chains of each isolated local pod."""
         self._stale: dict[str, Pod | None] = {}
-        """Local pods whose chains are to be made anew when somebody asks; None for one that is gone."""
+        """The local pods whose chains the next `desired_rules` must rebuild; None for a deleted pod."""
         self._members: dict[Members, dict[str, frozenset[tuple[str, int]]]] = {}
-        """Of each set in use, by pod. These are the sets that chains ask for, and each pod that comes or changes is
-        entered at once: a set is looked up in all pods only when it is new."""
+        """The elements of each set in use, by pod. They are updated on each pod change, so only a new set needs a
+        scan.
+        """
         self._sets: dict[Members, frozenset[tuple[str, int]]] = {}
-        """The same as a whole; a set that changed is missing until it is asked for."""
+        """Each set's combined elements. A changed set is dropped and rebuilt on demand."""
 
     def set_pod(self, key: str, pod: Pod | None) -> None:
         namespace = key.partition("/")[0]
@@ -162,7 +163,7 @@ class PolicyCompiler:
         return found
 
     def _built_in_matches(self, rule: Rule, direction: Direction, pod: Pod) -> list[Match]:
-        """What a rule allows to or from what is no pod."""
+        """Return the rule's matches for built-in peers, which are not pods."""
         result: list[Match] = []
         for item in self._built_in.values():
             labels = self._namespaces.get(item.identity.namespace)
@@ -177,7 +178,7 @@ class PolicyCompiler:
         return result
 
     def _use_sets(self) -> None:
-        """The sets that chains ask for, no more and no fewer."""
+        """Create the sets that the chains refer to, and drop all others."""
         used: dict[Members, None] = {}
         for chain in dict.fromkeys(chain for chains in self._chains.values() for chain in chains.values()):
             used.update(dict.fromkeys(members_of(chain)))
@@ -197,7 +198,7 @@ class PolicyCompiler:
         return [members.namespace] if members.namespaces is None else list(self._namespaces)
 
     def _enter(self, members: Members, key: str, pod: Pod | None) -> None:
-        """Put a pod into a set, or take it out, as it is now."""
+        """Update a pod's elements in a set."""
         found = self._elements(members, pod) if pod is not None else NOTHING
         if found == self._members[members].get(key, NOTHING):
             return
@@ -223,7 +224,7 @@ class PolicyCompiler:
 
 
 def matches_of(rule: Rule, direction: Direction, pod: Pod) -> list[Match]:
-    """What a rule allows to or from one pod. Ports by name are those of the pod that is dialled."""
+    """Return a rule's matches for one pod. Named ports refer to the destination pod's ports."""
     peers: Iterable[Peer | Block | None] = (None,) if rule.peers is None else rule.peers
     if rule.ports is None:
         return [Match(peer) for peer in peers]
@@ -254,7 +255,7 @@ def _numbers(port: Ports, pod: Pod) -> list[tuple[int, int]]:
 
 
 def merge(ranges: Iterable[tuple[int, int]]) -> tuple[tuple[int, int], ...]:
-    """Ranges that do not overlap: nftables refuses others."""
+    """Merge overlapping and adjacent ranges, because nftables rejects overlaps."""
     merged: list[tuple[int, int]] = []
     for first, last in sorted(ranges):
         if merged and first <= merged[-1][1] + 1:

@@ -1,7 +1,7 @@
-"""Keeps a node's rules as its network policies say: watches policies, pods and namespaces, writes the table.
+"""Enforces NetworkPolicies on a node: watches policies, pods and namespaces, and writes the nftables table.
 
-Pods and namespaces are watched from the first policy on: a cluster without policies pays for one idle watch. Runs in
-the node's proxy process, in the node's network namespace, whose rules outlive the process.
+Pods and namespaces are watched only once a policy exists, so a cluster without policies pays for one idle watch. It
+runs in the proxy's process, in the node's network namespace, where the rules outlive the process.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from argosy.pod_network.firewall.watch import ANYTHING, Change
 log = logs.get("node_agent.network_policy.enforcer")
 
 GATHER_S: Final = 0.01
-"""Changes that come together are written together."""
+"""The delay that batches simultaneous changes into one write."""
 RETRY_MIN_S: Final = 0.5
 RETRY_MAX_S: Final = 30.0
 LOOK_AFTER_S: Final = 30.0
@@ -38,7 +38,7 @@ LOOK_AFTER_S: Final = 30.0
 
 
 class Enforcer:
-    """One node's policies. `run` lasts until cancelled."""
+    """Enforces the policies of one node until `run` is cancelled."""
 
     def __init__(self, node: str, host: Host, client: Client, table: PolicyTable) -> None:
         self._table = table
@@ -49,11 +49,11 @@ class Enforcer:
         self.problems: list[str] = []
         """Why the rules cannot be written, once that has failed repeatedly."""
         self._wanted = asyncio.Event()
-        """There is, or was, a policy."""
+        """Set once any policy has been seen."""
         self._policies = Informer(client.networkpolicies, host)
         self._pods = Informer(client.pods, host, transform=slim)
         self._namespaces = Informer(client.namespaces, host)
-        # No other namespace: whoever writes these slices says which addresses policies let through.
+        # Only kube-system is trusted, because these slices decide which addresses policies allow.
         managed = f"{MANAGED_BY_LABEL}={BUILT_IN}"
         self._built_in = Informer(client.endpointslices, host, namespace="kube-system", labels=managed)
         self._follow(self._policies, self._on_policy)
@@ -115,7 +115,7 @@ class Enforcer:
             await self._loop()
 
     async def _forget_the_past(self) -> None:
-        """Rules of an earlier process, whose policies went while none ran."""
+        """Remove a previous process's rules, in case their policies were deleted while none was running."""
         try:
             await self._table.remove()
         except CommandError as error:

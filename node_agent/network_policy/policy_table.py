@@ -1,8 +1,8 @@
-"""The nftables table of network policies: from the wanted state to statements, and one transaction a change.
+"""Turns the desired NetworkPolicy rules into nftables statements, applied in one transaction per change.
 
-On the forward path, after addresses of Services were translated, before anything else. Traffic between pods of one
-node passes here too, as their bridge hands it up (`argosy.deploy.network.pod_bridge`); that between a node and its
-own pods is not forwarded, so it is always allowed, as upstream wants it. Called by enforcer.py.
+The table hooks into forwarding, after Service addresses are translated and before other filters. Traffic between pods
+on one node passes here too, because their bridge hands it up (`argosy.deploy.network.pod_bridge`). Traffic between a
+node and its own pods is not forwarded and so is always allowed, as upstream specifies. Used by enforcer.py.
 """
 
 from __future__ import annotations
@@ -30,11 +30,11 @@ OWN_FIELD: Final[Mapping[Direction, str]] = {"from": "saddr", "to": "daddr"}
 NEIGHBOURS: Final = "nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert"
 
 Contents = dict[str, dict[str, str]]
-"""Of each set or map its elements; a set's values are empty."""
+"""The elements of each set or map. A set's values are empty strings."""
 
 
 def frame() -> list[str]:
-    """The statements that make the table anew, without any pod."""
+    """Return the statements that recreate the table without any pod."""
     lines = [f"add table {TABLE}", f"delete table {TABLE}", f"add table {TABLE}"]
     rules = ["ct state established,related accept", f"icmpv6 type {{ {NEIGHBOURS} }} accept"]
     for number, ip, kind in FAMILIES:
@@ -51,7 +51,7 @@ def frame() -> list[str]:
 
 
 def hold_rules() -> list[str]:
-    """For addresses on the bridge that are not known yet."""
+    """Return the rules that drop traffic of addresses on the bridge that are not known yet."""
     rules = [f'iifname "{POD_BRIDGE}" {ip} saddr != @known-{number} drop' for number, ip, _ in FAMILIES]
     return rules + [f'oifname "{POD_BRIDGE}" {ip} daddr != @known-{number} drop' for number, ip, _ in FAMILIES]
 
@@ -64,7 +64,7 @@ def set_name(members: Members, family: int) -> str:
 
 
 def rules_of(match: Match, direction: Direction) -> list[str]:
-    """A match that means both families becomes a rule for each."""
+    """Return a match's rules, one per IP family where it depends on addresses."""
     if match.peer is None and match.named is None:
         return [" ".join([*_ports(match), "return"])]
     rules: list[str] = []
@@ -104,19 +104,20 @@ def _ports(match: Match) -> list[str]:
 
 
 class PolicyTableState:
-    """What the kernel holds; `change` gives the statements that lead to what is wanted."""
+    """Tracks the table's content in the kernel, so that `change` can return only the difference."""
 
     def __init__(self) -> None:
         self._sets: dict[Members, frozenset[tuple[str, int]]] = {}
-        """Compared by identity: who makes the rules hands on the same object while nothing changed in it."""
+        """Compared by identity, since the compiler passes the same object while a set is unchanged."""
         self._chains: dict[str, None] = {}
         self._maps: Contents = {}
         self._hold = False
         self._names: dict[tuple[Direction, Chain], tuple[str, list[str]]] = {}
-        """Names and statements of the chains in use, which take long to make."""
+        """A cache of the names and rules of the chains in use, which are slow to build."""
 
     def change(self, wanted: DesiredRules) -> list[str]:
-        """In an order that the kernel takes: a set or chain is there before anything leads to it, and goes after."""
+        """Return the statements that reach `wanted`, ordered so that sets and chains exist while they are
+        referenced."""
         new, changed, gone = self._change_sets(wanted.sets)
         maps, chains = self._maps_of(wanted)
         lines = new + changed
@@ -192,7 +193,7 @@ def family_of(address: str) -> int:
 
 
 def change_elements(name: str, old: Mapping[str, str], new: Mapping[str, str]) -> list[str]:
-    """Delete, then add: an element whose value changes is both."""
+    """Return the statements that delete, then add elements. A changed value needs both."""
     gone = [key for key in old if new.get(key) != old[key]]
     come = [f"{key} : {value}" if value else key for key, value in new.items() if old.get(key) != value]
     lines = [f"delete element {TABLE} {name} {{ {', '.join(gone)} }}"] if gone else []
@@ -200,15 +201,18 @@ def change_elements(name: str, old: Mapping[str, str], new: Mapping[str, str]) -
 
 
 class PolicyTable:
-    """Applies to the network namespace of this process."""
+    """The policy table in this process's network namespace."""
 
     def __init__(self, prefix: Sequence[str] = ()) -> None:
-        """`prefix` runs the tool elsewhere (tests: `nsenter --net=…`)."""
+        """Create the table's client. `prefix` is prepended to commands, such as `nsenter --net=…` in tests."""
         self._nft = [*prefix, "nft"]
         self._held: PolicyTableState | None = None
 
     async def apply(self, wanted: DesiredRules) -> None:
-        """At once or not at all; after a failure, and the first time, the whole table anew. Raises CommandError."""
+        """Apply the rules atomically, rewriting the whole table at first and after a failure.
+
+        May raise CommandError.
+        """
         held, lines = self._held, []
         if held is None:
             held, lines = PolicyTableState(), frame()
@@ -227,10 +231,10 @@ class PolicyTable:
         return "jump hold" in found
 
     def forget(self) -> None:
-        """Write everything anew the next time."""
+        """Make the next `apply` rewrite the whole table."""
         self._held = None
 
     async def remove(self) -> None:
-        """Raises CommandError."""
+        """Delete the table if it exists. Raises CommandError on failure."""
         self._held = None
         await run([*self._nft, "-f", "-"], f"add table {TABLE}\ndelete table {TABLE}\n")

@@ -1,7 +1,7 @@
-"""A node's own certificates on a machine that joined: asked of the cluster, and anew before they end.
+"""Requests a joined machine's kubelet certificates from the cluster, and renews them before they expire.
 
-The keys were made on this machine and never leave it. A renewal keeps the key and replaces the certificate's file at
-once, so that the two always fit whatever dies when; who uses them goes on with it (`argosy.wire.renewed_tls`).
+The keys are generated on this machine and never leave it. A renewal keeps the key and replaces the certificate file
+atomically, so the two match even after a crash. Their users pick up the new file (`argosy.wire.renewed_tls`).
 Upstream: the kubelet's `rotateCertificates` and `serverTLSBootstrap`.
 """
 
@@ -23,7 +23,7 @@ log = logs.get("node_agent.node.certificates")
 
 RENEW_AT: Final = 0.7
 RENEW_SPREAD: Final = 0.2
-"""A certificate is renewed after 70 to 90 % of its life; at random, lest nodes of one age all come at once."""
+"""A certificate is renewed at a random 70 to 90 % of its lifetime, so that nodes do not all renew at once."""
 LOOK_MAX_S: Final = 3600.0
 POLL_MIN_S: Final = 0.2
 POLL_MAX_S: Final = 5.0
@@ -33,7 +33,7 @@ RETRY_S: Final = 10.0
 
 @dataclass(frozen=True)
 class CertificateFile:
-    """One certificate."""
+    """The signer, files and host names of one certificate."""
 
     signer: str
     certificate: str
@@ -42,7 +42,7 @@ class CertificateFile:
 
 
 class NodeCertificates:
-    """`run` until cancelled; `serving` is set once there is a serving certificate."""
+    """Rotates the certificates until `run` is cancelled. `serving` is set once a serving certificate exists."""
 
     def __init__(self, config: Config, host: Host, client: Client, registered: asyncio.Event) -> None:
         self._user = requests.node_user(config.node_name)
@@ -55,12 +55,12 @@ class NodeCertificates:
         self._share = RENEW_AT + RENEW_SPREAD * host.rng.random()
         self.serving = asyncio.Event()
         self.errors: dict[str, int] = {}
-        """How often a certificate was not renewed, for `client` and `server`."""
+        """The number of failed renewals, keyed by `client` and `server`."""
 
     async def run(self) -> None:
         if await self._usable(self._serving):
             self.serving.set()
-        # The serving certificate is approved for the addresses that the Node has.
+        # The serving certificate is approved against the Node's addresses.
         await self._registered.wait()
         while True:
             pauses_s = [await self._keep(item) for item in (self._client, self._serving)]
@@ -68,7 +68,7 @@ class NodeCertificates:
             await asyncio.sleep(min(LOOK_MAX_S, *pauses_s))
 
     async def _keep(self, item: CertificateFile) -> float:
-        """Have a good certificate; gives how many seconds until it is to be renewed."""
+        """Renew the certificate if it is due, and return the seconds until the next attempt."""
         while (left_s := await self._left_s(item)) <= 0:
             try:
                 await self._renew(item)
@@ -82,7 +82,7 @@ class NodeCertificates:
         return left_s
 
     async def _left_s(self, item: CertificateFile) -> float:
-        """Until the time to renew it; not above 0: now."""
+        """Return the seconds until renewal is due; zero or less means now."""
         span = await asyncio.to_thread(_validity, item.certificate)
         if span is None:
             return 0.0
@@ -94,7 +94,7 @@ class NodeCertificates:
         return span is not None and self._host.clock.now() < span[1]
 
     async def _renew(self, item: CertificateFile) -> None:
-        """Raises ApiError, Refused, OSError."""
+        """Request a certificate and save it. Raises ApiError, Refused or OSError on failure."""
         request = await asyncio.to_thread(_request, item, self._user)
         obj = await self._requests.create(requests.new(item.signer, request))
         certificate = await self._answer(meta.name(obj))
@@ -120,7 +120,7 @@ class NodeCertificates:
                 raise requests.Refused(f"{name} was not approved within {ANSWER_TIMEOUT_S:.0f} s")
 
 
-# The cryptography package is loaded by what follows: in a thread, and only on a node that joined.
+# The functions below import the cryptography package lazily: in a thread, and only on a joined node.
 
 
 def _validity(path: str) -> tuple[float, float] | None:
@@ -134,7 +134,7 @@ def _validity(path: str) -> tuple[float, float] | None:
 
 
 def _request(item: CertificateFile, user: str) -> bytes:
-    """Signed with the key that is there, else with a new one."""
+    """Return a CSR signed with the existing key, generating the key if there is none."""
     from argosy.wire import pki
 
     try:

@@ -1,7 +1,7 @@
-"""What a node agent follows in the API: its pods, its Node, the Services, and what its pods refer to.
+"""The kubelet's informers: its pods, its Node, the Services, and the objects that its pods refer to.
 
-A real agent watches each by itself (`OwnInformers`). The hollow nodes of one process are many: they share one watch
-of each (`hollow/shared_informers.py`).
+A real kubelet has its own watches (`OwnInformers`). The many hollow nodes of one process share one watch per resource
+(`hollow/shared_informers.py`).
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from argosy.objects.types import JsonObject
 
 
 class AnyInformer(Protocol):
-    """An `argosy.informer.Informer`, or a part of one that many share; kept while `run` runs."""
+    """An `argosy.informer.Informer` or a view of a shared one. It is kept up to date while `run` runs."""
 
     @property
     def has_synced(self) -> bool: ...
@@ -40,22 +40,22 @@ class AnyInformer(Protocol):
 
 
 class Informers(Protocol):
-    """Each is asked for once per agent, `single` once per object while pods refer to it."""
+    """Creates informers. A kubelet calls each method once, and `single` once per referenced object."""
 
     def pods(self, node: str) -> AnyInformer:
-        """Those that are bound to the node."""
+        """Return an informer for the pods bound to the node."""
 
     def nodes(self, node: str) -> AnyInformer:
-        """The node itself."""
+        """Return an informer for the Node itself."""
 
     def services(self) -> AnyInformer: ...
 
     def single(self, plural: str, namespace: str, name: str) -> AnyInformer:
-        """One ConfigMap, Secret or claim."""
+        """Return an informer for one ConfigMap, Secret or PVC."""
 
 
 class OwnInformers:
-    """Watches for this agent alone: a node may read no more (NodeRestriction)."""
+    """Informers for a single kubelet, limited to what a node may read."""
 
     def __init__(self, client: Client, host: Host) -> None:
         self._client = client
@@ -76,7 +76,7 @@ class OwnInformers:
 
 
 def service_essence(service: JsonObject) -> JsonObject:
-    """What environment variables are made of."""
+    """Strip a Service down to the fields that environment variables need."""
     spec = meta.spec(service)
     kept = {"name": meta.name(service), "namespace": meta.namespace(service), "uid": meta.uid(service)}
     kept["resourceVersion"] = meta.resource_version(service)

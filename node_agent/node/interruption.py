@@ -1,7 +1,7 @@
-"""A spot machine is told shortly before its cloud takes it back: the node cordons itself and evicts its pods.
+"""Cordons and drains a spot instance when its cloud announces that it will be reclaimed.
 
-Their controllers then replace them, and the autoscaler asks for another machine, while this one still serves.
-Evictions respect disruption budgets, and are tried again for as long as the machine lives.
+Controllers can then replace the pods, and the autoscaler add a machine, while this one still serves. Evictions
+respect PDBs and are retried for as long as the machine lives.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from argosy.objects.types import JsonObject
 log = logs.get("node_agent.node.interruption")
 
 POLL_S: Final = 2.0
-"""The shortest notice is 30 s."""
+"""The polling interval, well within the shortest notice of 30 s."""
 
 
 class Interruption:
@@ -32,7 +32,7 @@ class Interruption:
         pods: Callable[[], Iterable[JsonObject]],
         warn: Callable[[str, str], None],
     ) -> None:
-        """`pods` gives the node's; `warn` records an event about the node, by reason and message."""
+        """Create the handler. `pods` returns the node's pods, and `warn` records a node event (reason, message)."""
         self._node = node
         self._metadata = metadata
         self._client = client
@@ -40,7 +40,7 @@ class Interruption:
         self._warn = warn
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Wait for a spot notice, then drain the node until cancelled."""
         notice = await self._notice()
         log.warning("the cloud takes this machine back", notice=notice)
         self._warn("SpotInterruption", f"The node is drained: {notice}")
@@ -84,6 +84,6 @@ class Interruption:
 
 
 def _is_evicted(pod: JsonObject) -> bool:
-    """A DaemonSet's pod would only come back."""
+    """Return whether to evict the pod. A DaemonSet's pod is skipped, since it would only be recreated."""
     is_daemon = any(owner.get("kind") == "DaemonSet" for owner in meta.metadata(pod).get("ownerReferences") or ())
     return not (is_daemon or meta.is_deleting(pod) or meta.status(pod).get("phase") in ("Succeeded", "Failed"))

@@ -1,6 +1,6 @@
-"""The Node object: who this node is, what it offers and how it is; pure but for the facts handed in.
+"""Pure functions that build the Node object and its status from the machine's facts.
 
-Reasons and messages are upstream's (pkg/kubelet/nodestatus/setters.go).
+The reasons and messages follow upstream (pkg/kubelet/nodestatus/setters.go).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from argosy.pod_network.other_cni import KERNEL_LACKS
 from argosy.scheduling.taints import parse_taint
 
 KUBELET_VERSION = f"v{RELEASE[0]}.{RELEASE[1]}.0"
-"""Of the API that is spoken."""
+"""The reported version, which is that of the Kubernetes API that Argosy implements."""
 MAX_IMAGES = 50
 DECLARED_FEATURES = ("RestartAllContainersOnContainerExits",)
 """Sorted. kube-scheduler keeps pods that need such a feature off nodes that do not name it (KEP-5328)."""
@@ -31,7 +31,7 @@ DECLARED_FEATURES = ("RestartAllContainersOnContainerExits",)
 
 @dataclass(frozen=True)
 class Pressure:
-    """Whether the node runs short."""
+    """The node's pressure conditions."""
 
     memory: bool = False
     disk: bool = False
@@ -39,14 +39,14 @@ class Pressure:
 
 
 class Lasting:
-    """Shortages that are told until they have been over for a while, so that a node at its limit does not flap."""
+    """Keeps reporting a pressure condition for a while after it ends, so that a node at its limit does not flap."""
 
     def __init__(self, transition_s: float) -> None:
         self._transition_s = transition_s
         self._seen_at: dict[str, float] = {}
 
     def __call__(self, pressure: Pressure, now: float) -> Pressure:
-        """`pressure` is what is measured now, `now` monotonic."""
+        """Return the conditions to report, given the measured `pressure` at the monotonic time `now`."""
         for name in ("memory", "disk", "pids"):
             if getattr(pressure, name):
                 self._seen_at[name] = now
@@ -66,7 +66,7 @@ class SystemInfo:
 
 @dataclass(frozen=True)
 class Level:
-    """How much of something there is now."""
+    """The current available amount and the capacity of a resource."""
 
     available: int
     capacity: int
@@ -78,44 +78,44 @@ class Capacity:
     memory_bytes: int
     storage_bytes: int
     huge_pages: Mapping[str, int] = field(default_factory=dict)
-    """Bytes by resource, such as `hugepages-2Mi`; they are part of the memory."""
+    """Bytes by resource, such as `hugepages-2Mi`. They are included in `memory_bytes`."""
 
 
 class Facts(Protocol):
-    """What the machine says of itself."""
+    """A source of facts about the machine."""
 
     def capacity(self) -> Capacity: ...
 
     def signals(self) -> Mapping[str, Level]:
-        """How much there is of what can run short, by eviction signal (pressure.py). Raises OSError."""
+        """Return the current levels by eviction signal (pressure.py). Raises OSError if they cannot be read."""
 
     def system(self) -> SystemInfo: ...
 
     def has_apparmor(self) -> bool: ...
 
     def masked_paths(self) -> Sequence[str]:
-        """What only some machines have, and containers must not see."""
+        """Return the machine-specific paths to hide from containers."""
 
 
 @dataclass(frozen=True)
 class Present:
-    """How the node is now."""
+    """The node's current state."""
 
     now: float
     ready: bool
     not_ready_message: str
     pressure: Pressure
     runtime_version: str
-    """Such as containerd://1.6.20."""
+    """The runtime's name and version, such as containerd://1.6.20."""
     images: Sequence[Image] = field(default_factory=tuple)
     runtime: RuntimeHealth | None = None
-    """As it last answered."""
+    """The runtime's last reported health."""
     network_problem: str = ""
     """Why pods cannot reach the network, and how to fix it."""
 
 
 def capacity_list(config: Config, capacity: Capacity) -> dict[str, str]:
-    """What the node declares is enforced by the cgroup that it lives in."""
+    """Return the Node's capacity. Configured amounts are enforced by the cgroup that the node runs in."""
     return {
         "cpu": quantity.of_milli(round((config.node_cpus or capacity.cpus) * 1000)),
         "memory": quantity.of_bytes(config.node_memory_bytes or capacity.memory_bytes),
@@ -126,10 +126,11 @@ def capacity_list(config: Config, capacity: Capacity) -> dict[str, str]:
 
 
 def allocatable_list(config: Config, capacity: Capacity) -> dict[str, str]:
-    """The capacity less reservations and huge pages. Raises ValueError where a reservation leaves nothing.
+    """Return the capacity minus reservations and huge pages. Raises ValueError if a reservation leaves nothing.
 
-    A node that has a share of its machine loses that share of the huge pages to its memory, and of reserved CPUs
-    only as many as leave it fewer than it offers."""
+    A node with a share of its machine's memory loses the same share of the huge pages. Reserved CPUs count only as
+    far as they leave the machine fewer CPUs than the node offers.
+    """
     given, found = settings.read(config), capacity_list(config, capacity)
     reserved = dict(given.reserved)
     if given.reserved_cpus:
@@ -150,14 +151,14 @@ def allocatable_list(config: Config, capacity: Capacity) -> dict[str, str]:
 
 @dataclass(frozen=True)
 class Offer:
-    """Amounts by resource."""
+    """A node's capacity and allocatable amounts by resource."""
 
     capacity: Mapping[str, str]
     allocatable: Mapping[str, str]
 
 
 def node_labels(config: Config, arch: str) -> dict[str, str]:
-    """Raises ValueError for a malformed --node-labels."""
+    """Return the default and configured labels. Raises ValueError for a malformed --node-labels."""
     labels = {
         "kubernetes.io/hostname": config.node_name,
         "kubernetes.io/os": "linux",
@@ -174,7 +175,7 @@ def node_labels(config: Config, arch: str) -> dict[str, str]:
 
 
 def new_node(config: Config, arch: str, *, takes_drivers: bool) -> JsonObject:
-    """Raises ValueError for malformed --node-labels or --register-with-taints."""
+    """Return the Node to register. Raises ValueError for a malformed --node-labels or --register-with-taints."""
     try:
         taints = [parse_taint(text) for text in config.register_with_taints]
     except ValueError as error:
@@ -195,10 +196,10 @@ def new_node(config: Config, arch: str, *, takes_drivers: bool) -> JsonObject:
 
 
 def node_status(config: Config, old: JsonObject, offer: Offer, system: SystemInfo, present: Present) -> JsonObject:
-    """The whole status; `old` is the last one, for transition times and for resources that others wrote into it."""
+    """Return the whole status. `old` supplies transition times and the resources that others wrote."""
     extended = dict(old.get("capacity") or {})
     if any(map(huge_pages.page_bytes, offer.capacity)):
-        # Sizes that the machine has no more.
+        # Drop the huge page sizes that the machine no longer has.
         extended = {name: value for name, value in extended.items() if not huge_pages.page_bytes(name)}
     addresses = [{"type": "InternalIP", "address": ip} for ip in config.node_ips]
     status: JsonObject = {
@@ -233,7 +234,7 @@ def node_status(config: Config, old: JsonObject, offer: Offer, system: SystemInf
 
 
 def _features(old: JsonObject, runtime: RuntimeHealth) -> JsonObject:
-    """What the runtime can do. Null takes back what a newer one said before it."""
+    """Return the runtime's features. A null clears what a newer runtime reported before."""
     handlers = [
         {
             "name": item.name,

@@ -1,7 +1,7 @@
-"""What a node runs short of, and which pods it refuses for it: pure.
+"""Pure functions for eviction thresholds, node pressure, and the pods that a node under pressure rejects.
 
-Signals and thresholds are upstream's (pkg/kubelet/eviction, `helpers.go`). `Registration` tells of shortages in the
-Node's conditions, `EvictionManager` ends pods for them.
+The signals and thresholds follow upstream (pkg/kubelet/eviction, `helpers.go`). `Registration` reports pressure in
+the Node's conditions, and `EvictionManager` evicts pods for it.
 """
 
 from __future__ import annotations
@@ -29,28 +29,28 @@ SIGNALS: Final = {
     IMAGEFS_INODES: "inodes",
     PIDS: "pids",
 }
-"""To the resource that is short."""
+"""Maps each eviction signal to the resource that it measures."""
 DISKS: Final = (NODEFS, NODEFS_INODES, IMAGEFS, IMAGEFS_INODES)
 
 
 @dataclass(frozen=True)
 class Threshold:
-    """Below it the node is short. One of `amount` and `percent` holds."""
+    """An eviction threshold, given as either `amount` or `percent`. Below it, the node is under pressure."""
 
     signal: str
     amount: int = 0
     percent: float = 0.0
     grace_s: float = 0.0
-    """How long it must be so before a pod is ended; 0: hard."""
+    """How long the threshold must be met before a pod is evicted; 0 for a hard threshold."""
 
     def value(self, level: Level) -> int:
         return int(level.capacity * self.percent / 100) if self.percent else self.amount
 
 
 def thresholds(hard: Sequence[str], soft: Sequence[str] = (), grace: Sequence[str] = ()) -> tuple[Threshold, ...]:
-    """From flags: `memory.available<100Mi`, `nodefs.available<10%`; grace `memory.available=1m30s`.
+    """Parse thresholds such as `memory.available<100Mi` or `nodefs.available<10%`.
 
-    Raises ValueError naming what cannot be.
+    Grace periods look like `memory.available=1m30s`. Raises ValueError, naming the invalid entry.
     """
     periods: dict[str, float] = {}
     for text in grace:
@@ -64,7 +64,7 @@ def thresholds(hard: Sequence[str], soft: Sequence[str] = (), grace: Sequence[st
         if periods.get(found.signal, 0.0) <= 0:
             raise ValueError(f"grace period must be specified for the soft eviction threshold {found.signal}")
         result.append(Threshold(found.signal, found.amount, found.percent, periods[found.signal]))
-    # A threshold of nothing is one that was turned off.
+    # A threshold of zero is disabled.
     return tuple(item for item in result if item.amount or item.percent)
 
 
@@ -81,7 +81,7 @@ def _threshold(text: str, flag: str, grace_s: float) -> Threshold:
 
 
 def thresholds_met(found: Iterable[Threshold], levels: Mapping[str, Level]) -> list[Threshold]:
-    """Those that the node is below, memory first, as it is the most pressing."""
+    """Return the thresholds that are met, with memory first because it is the most urgent."""
     below = [
         item
         for item in found
@@ -91,20 +91,20 @@ def thresholds_met(found: Iterable[Threshold], levels: Mapping[str, Level]) -> l
 
 
 def pressure(short: Iterable[Threshold]) -> Pressure:
-    """The Node's conditions."""
+    """Return the pressure conditions for the thresholds that are met."""
     signals = {item.signal for item in short}
     return Pressure(memory=MEMORY in signals, disk=bool(signals & set(DISKS)), pids=PIDS in signals)
 
 
 def is_critical(pod: JsonObject) -> bool:
-    """Never ended by the node itself."""
+    """Return whether the pod is static, a mirror or of system-critical priority, and so exempt from eviction."""
     if meta.is_static(pod) or meta.is_mirror(pod):
         return True
     return int(meta.spec(pod).get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY
 
 
 def refusal(pod: JsonObject, pressure: Pressure) -> str:
-    """Why a node that is short takes a pod not; empty when it takes it."""
+    """Return why a node under pressure rejects the pod, or "" if it is admitted."""
     if is_critical(pod) or not (pressure.memory or pressure.disk or pressure.pids):
         return ""
     if pressure.memory and not pressure.disk and not pressure.pids:

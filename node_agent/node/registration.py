@@ -1,4 +1,4 @@
-"""Keeps this node's Node object and its lease: registers, renews, and tells how the node is."""
+"""Registers this node's Node object, updates its status and renews its lease."""
 
 from __future__ import annotations
 
@@ -40,38 +40,37 @@ log = logs.get("node_agent.node.registration")
 
 LEASE_NAMESPACE = "kube-node-lease"
 RUNTIME_GRACE_S = 30.0
-"""A runtime that has not answered for so long makes the node NotReady."""
+"""The node becomes NotReady once the runtime has not responded for this long."""
 NOT_READY_POLL_S = 0.1
 CNI_POLL_S = 1.0
-"""A network plug-in that others install may never come."""
+"""A slower poll for a third-party CNI plugin, which may never be installed."""
 RETRY_MIN_S = 0.1
 RETRY_MAX_S = 7.0
 REGISTER_RETRY_MAX_S = 1.0
-"""Short: a node that starts together with its API server shall not wait longer than that."""
+"""Kept short, so that a node starting together with its API server registers promptly."""
 FRESH_S = 10.0
 IMAGES_PERIOD_S = 300.0
 LOADING_S = 30.0
-"""For so long a starting node waits for the images that it is to keep: no registry has them, so a pod that came
-before them would fail at first."""
+"""How long a starting node waits for its pinned images. No registry has them, so earlier pods would fail."""
 
 
 @dataclass(frozen=True)
 class StatusSources:
-    """What the node's status is made of."""
+    """The inputs to the node's status."""
 
     runtime: Runtime
     relister: Relister
     facts: Facts
     network_problem: Callable[[], str]
-    """Why pods cannot have addresses, or nothing."""
+    """Returns why pods cannot get addresses, or "" if they can."""
     takes_drivers: bool = True
-    """False for a hollow node: no driver is to attach a real volume to it."""
+    """False for a hollow node, to which no CSI driver may attach a real volume."""
     devices: Callable[[Mapping[str, str]], Mapping[str, tuple[int, int]]] = lambda _told: {}
-    """Capacity and allocatable of plug-ins' resources, given the capacity that the Node has."""
+    """Returns the capacity and allocatable of device plugin resources, given the Node's current capacity."""
 
 
 class Registration:
-    """`run()` keeps the status, `run_lease()` the lease; both until cancelled."""
+    """Maintains the Node. `run()` updates the status and `run_lease()` renews the lease, both until cancelled."""
 
     def __init__(
         self,
@@ -82,7 +81,7 @@ class Registration:
         recorder: EventRecorder,
         sources: StatusSources,
     ) -> None:
-        """`informer` is of this Node alone."""
+        """Create the registration. `informer` watches only this Node."""
         self._config = config
         self._host = host
         self._nodes = client.nodes
@@ -96,7 +95,7 @@ class Registration:
         )
         self._lasting = Lasting(config.pressure_transition_s)
         self.pressure = Pressure()
-        """What the node says that it runs short of."""
+        """The pressure conditions that the node reports."""
         self._network_problem = sources.network_problem
         self._takes_drivers = sources.takes_drivers
         self._recorder = recorder
@@ -104,10 +103,10 @@ class Registration:
         self._size = sources.facts.capacity()
         self.capacity = capacity_list(config, self._size)
         self.allocatable = allocatable_list(config, self._size)
-        """Without devices. It is changed in place, as huge pages come and go."""
+        """The allocatable resources without devices. Updated in place when huge pages change."""
         self.ready = False
         self.runtime_network_problem = "container runtime status check may not have completed yet"
-        """What the runtime last had against its CNI configuration, or nothing."""
+        """The runtime's last complaint about its CNI configuration, or ""."""
         self.shutting_down = False
         self._begun_s = host.clock.monotonic()
         self.registered = asyncio.Event()
@@ -116,20 +115,20 @@ class Registration:
         self._version = ""
         self._runtime_health: RuntimeHealth | None = None
         self._answered: JsonObject | None = None
-        """The Node after the last write, as the API server answered it."""
+        """The Node that the API server returned for the last write."""
         self._written: JsonObject = {}
         self._written_at: float | None = None
         self._made: JsonObject | None = None
-        """The Node that this agent has just created, until it has a lease."""
+        """The Node that this kubelet has just created, kept until its lease is created."""
         self._poke = asyncio.Event()
         self.on_deleted: Callable[[], None] = lambda: None
-        """Called when the Node turns out to be gone, before it is made anew."""
+        """Called when the Node is found to be deleted, before it is recreated."""
 
     def node(self) -> JsonObject | None:
         return self._informer.get(self._config.node_name)
 
     async def fresh_node(self) -> JsonObject | None:
-        """As the API server has it now; as it was last heard of where that does not answer."""
+        """Fetch the Node from the API server, falling back to the cached one on failure."""
         try:
             async with asyncio.timeout(FRESH_S):
                 return await self._nodes.get(self._config.node_name)
@@ -138,16 +137,16 @@ class Registration:
             return self.node()
 
     def reference(self) -> JsonObject:
-        """As upstream's node events have it: the node's name is its uid."""
+        """Return the Node reference for events. As upstream, the node's name serves as its UID."""
         name = self._config.node_name
         return {"apiVersion": "v1", "kind": "Node", "name": name, "uid": name}
 
     def look_now(self) -> None:
-        """Something changed that the status tells of."""
+        """Trigger a status update."""
         self._poke.set()
 
     async def shut_down(self) -> None:
-        """Tell that the node is about to stop. Raises ApiError."""
+        """Report that the node is shutting down. Raises ApiError if the status cannot be written."""
         self.shutting_down = True
         message = "Shutdown manager detected shutdown event"
         self._recorder.event(self.reference(), "Normal", "NodeShutdown", message)
@@ -155,14 +154,15 @@ class Registration:
             await self._update()
 
     def held_for_lost(self, node: JsonObject) -> bool:
-        """Whether the node controller says Unknown of a node that is ready: its pods wait for the agent's word."""
+        """Return whether the node controller marked this ready node Unknown, which a status update must correct."""
         found = conditions.get(node, "Ready")
         return self.ready and found is not None and found["status"] == "Unknown"
 
     async def register(self) -> JsonObject:
-        """Bring labels of the Node up to date, or create it; tries until it succeeds.
+        """Update the Node's labels or create it, retrying until that succeeds.
 
-        It is looked for first: whoever may not make a new one, by a policy or a webhook, still goes on with its own.
+        It is fetched first, so a kubelet that a policy or webhook forbids to create Nodes can still use its existing
+        one.
         """
         node = self._answered = await self._register()
         boot_id = self._facts.system().boot_id
@@ -210,7 +210,7 @@ class Registration:
         return await self._nodes.patch(self._config.node_name, patch) if patch else node
 
     async def run(self) -> None:
-        """Write the status when it changed, and now and then though it did not."""
+        """Write the status whenever it changes, and periodically even if it does not."""
         pause_s = RETRY_MIN_S
         while True:
             self._poke.clear()
@@ -222,7 +222,8 @@ class Registration:
                     is_broken = self._runtime_health is not None and self._runtime_health.sandbox_problem
                     may_last = self._config.other_cni or is_broken
                     is_late = may_last and self._host.clock.monotonic() - self._begun_s > LOADING_S
-                    is_told = not self._config.other_cni and self._network_problem()  # by the Node's next change
+                    # The Node's next change wakes us.
+                    is_told = not self._config.other_cni and self._network_problem()
                     wait_s = min(wait_s, CNI_POLL_S if is_late or is_told else NOT_READY_POLL_S)
             except ApiError as error:
                 log.warning("node status was not written", code=error.code, error=error.message)
@@ -270,13 +271,15 @@ class Registration:
         )
 
     def _newest(self) -> JsonObject | None:
-        """The informer may still have what was there before our last write. To go on from that would take the write
-        back, and then that one, in turn, without an end."""
+        """Return the newer of the cached Node and our last write's result.
+
+        The informer may predate that write. Building on it would revert the write, and so on back and forth forever.
+        """
         found = [node for node in (self._answered, self.node()) if node is not None]
         return max(found, key=lambda node: int(meta.resource_version(node) or 0), default=None)
 
     def _kept(self, old: JsonObject, status: JsonObject) -> bool:
-        """Whether the server still says of our conditions what we say (the node controller may set them Unknown)."""
+        """Return whether the server still has our condition statuses. The node controller may set them to Unknown."""
         theirs = {item.get("type"): item.get("status") for item in old.get("conditions") or []}
         return all(theirs.get(item["type"]) == item["status"] for item in status["conditions"])
 
@@ -313,14 +316,16 @@ class Registration:
             return False, f"container runtime status check may not have completed yet: {health.message}"
         unready = "" if health.network_ready else f"container runtime network not ready: {health.message}"
         self.runtime_network_problem = unready
-        if self._config.other_cni:  # told last, as whoever starts the node waits for all else
+        if self._config.other_cni:  # Report the CNI last, as the launcher waits for everything else.
             problem = self._missing_parts() or health.sandbox_problem or unready
         else:
             problem = unready or self._network_problem() or self._missing_parts() or health.sandbox_problem
         return not problem, problem
 
     async def wait_for_images(self) -> None:
-        """For pods that do not wait until the node is Ready; no longer than the node does."""
+        """Wait for the pinned images, at most as long as the node does. This is for pods that start before it is
+        Ready.
+        """
         while self._missing_parts():
             with contextlib.suppress(RuntimeFailure):
                 self._images = await self._runtime.list_images()
@@ -328,7 +333,7 @@ class Registration:
                 await asyncio.sleep(RETRY_MIN_S)
 
     def _missing_parts(self) -> str:
-        """Says what a node that starts still waits for, or nothing."""
+        """Return a message naming the images that a starting node still waits for, or ""."""
         if self.ready or self._host.clock.monotonic() - self._begun_s > LOADING_S:
             return ""
         present = {tag for image in self._images for tag in image.tags}
@@ -336,7 +341,7 @@ class Registration:
         return f"container runtime not ready: images are still loaded: {', '.join(missing)}" if missing else ""
 
     async def run_lease(self) -> None:
-        """Renew the lease a quarter into its duration; a failed renewal is tried again at once, then slower."""
+        """Renew the lease every quarter of its duration, retrying failures with backoff."""
         lease: JsonObject | None = None
         period_s = self._config.node_lease_duration_s / 4
         pause_s = RETRY_MIN_S
@@ -384,7 +389,9 @@ class Registration:
         )
 
     async def _owner(self) -> JsonObject:
-        """Of the lease: without one it would outlive its Node for ever. Raises ApiError, NotFound without a Node."""
+        """Return the owner reference that keeps the lease from outliving its Node. Raises ApiError, 404 without a
+        Node.
+        """
         return _as_owner(await self._nodes.get(self._config.node_name))
 
 

@@ -1,4 +1,4 @@
-"""Tells when names in folders come or go, by inotify(7): a node that has no plug-ins does nothing about them."""
+"""Watches directories for added and removed entries with inotify(7), so that a node without plugins stays idle."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from argosy.base.syscalls import libc
 log = logs.get("node_agent.plugins.folder_watch")
 
 POLL_S = 1.0
-"""Where the kernel has no inotify instance left: a user has 128 by default, for all nodes of a machine."""
+"""The polling interval without inotify. A user gets 128 instances by default, shared by a machine's nodes."""
 NAMES = 0x40 | 0x80 | 0x100 | 0x200 | 0x400 | 0x800
 """IN_MOVED_FROM, IN_MOVED_TO, IN_CREATE, IN_DELETE, IN_DELETE_SELF and IN_MOVE_SELF."""
 
 
 class FolderWatch:
-    """Says only that something changed: who waits looks for itself, so no event can be lost."""
+    """Signals only that something changed. The caller rescans, so no event can be lost."""
 
     def __init__(self, events: int = NAMES) -> None:
-        """Within a running event loop."""
+        """Create the watch. Requires a running event loop."""
         self._events = events
         self._changed = asyncio.Event()
         self._descriptor: int = libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)
@@ -33,12 +33,12 @@ class FolderWatch:
             asyncio.get_running_loop().add_reader(self._descriptor, self._read)
 
     def add(self, folder: str) -> None:
-        """Before looking into it; idempotent."""
+        """Watch a directory. Call it before scanning the directory. Idempotent."""
         if self._descriptor < 0 or libc.inotify_add_watch(self._descriptor, os.fsencode(folder), self._events) < 0:
             self._polls = True
 
     async def wait(self) -> None:
-        """Until something may have changed since the last call returned."""
+        """Wait until something may have changed since the last call returned."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(POLL_S if self._polls else None):
                 await self._changed.wait()

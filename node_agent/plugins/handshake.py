@@ -1,6 +1,7 @@
-"""Asks a registration socket who is behind it, hands that to its type's handler, and tells it the outcome.
+"""The plugin registration handshake: GetInfo, registration with the type's handler, and NotifyRegistrationStatus.
 
-Messages are upstream's (pkg/kubelet/pluginmanager/operationexecutor): sidecars log them, and people search for them.
+The messages are upstream's (pkg/kubelet/pluginmanager/operationexecutor), because sidecars log them and people search
+for them.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ ANSWER_S = 10.0
 async def shake_hands(
     channel: Channel, socket: str, handler_of: Callable[[str], PluginHandler | None]
 ) -> tuple[Plugin, PluginHandler]:
-    """The plug-in, and who has registered it. Raises PluginError."""
+    """Register the plugin behind a socket, and return it with its handler. Raises PluginError on failure."""
     try:
         info = pb.PluginInfo.FromString(await channel.unary(SERVICE + "GetInfo", b"", timeout_s=ANSWER_S))
     except (RpcError, DecodeError) as error:
@@ -30,7 +31,7 @@ async def shake_hands(
     try:
         handler = await _register(plugin, socket, handler_of(plugin.type))
     except PluginError as error:
-        with contextlib.suppress(RpcError):  # node-driver-registrar ends when it hears this, before it answers
+        with contextlib.suppress(RpcError):  # node-driver-registrar exits on this without responding.
             await _tell(channel, f"RegisterPlugin error -- {error}")
         raise
     try:

@@ -1,4 +1,4 @@
-"""What a plug-in of the node agent is, and what takes care of one type of them."""
+"""The description of a kubelet plugin, and the protocol of the handler for each plugin type."""
 
 from __future__ import annotations
 
@@ -7,29 +7,29 @@ from typing import Protocol
 
 
 class PluginError(Exception):
-    """A plug-in is not taken. It is told the message, and asked again later."""
+    """A plugin was rejected. The message is sent to it, and registration is retried later."""
 
 
 @dataclass(frozen=True)
 class Plugin:
-    """As it describes itself."""
+    """A plugin's description from its registration."""
 
     type: str
-    """Such as CSIPlugin or DRAPlugin."""
+    """The plugin type, such as CSIPlugin or DRAPlugin."""
     name: str
     endpoint: str
-    """The path of the socket where it does its work."""
+    """The path of the socket that serves the plugin's API."""
     versions: tuple[str, ...]
 
 
 class PluginHandler(Protocol):
-    """Calls for one registration socket come one after another; those for different sockets may overlap."""
+    """Handles one plugin type. Calls for one socket are sequential; those for different sockets may overlap."""
 
     def validate(self, plugin: Plugin) -> None:
-        """Raises PluginError."""
+        """Check the plugin's name and versions. Raises PluginError if it is unsupported."""
 
     async def register(self, plugin: Plugin) -> None:
-        """Raises PluginError, and has then kept nothing of the plug-in."""
+        """Register the plugin. Raises PluginError on failure, keeping no state for it."""
 
     async def deregister(self, plugin: Plugin) -> None:
-        """Its socket is gone, or is another one. Not called when the agent ends."""
+        """Deregister a plugin whose socket was removed or replaced. Not called when the kubelet exits."""

@@ -1,7 +1,7 @@
-"""The folder where plug-ins make themselves known, ROOT/plugins_registry: upstream's plug-in manager.
+"""Registers the plugins whose sockets appear in ROOT/plugins_registry, like upstream's plugin manager.
 
-A socket there, or in a folder below, is a plug-in for as long as it is there. Each path has a task of its own, so one
-that hangs holds up no other, and a plug-in that is replaced is deregistered before its successor is registered.
+A socket in that directory or below stands for a plugin for as long as it exists. Each path has its own task, so a
+plugin that hangs blocks no other, and a replaced plugin is deregistered before its successor is registered.
 """
 
 from __future__ import annotations
@@ -22,35 +22,37 @@ log = logs.get("node_agent.plugins.registry")
 
 FOLDER = "plugins_registry"
 RETRY_MIN_S = 0.1
-"""A socket is there a moment before its server listens."""
+"""The first retry delay. It is short because a socket appears just before its server listens."""
 RETRY_MAX_S = 120.0
 
 Identity = tuple[int, int]
-"""Of a socket: its inode, which its successor may get, and when it was made."""
+"""A socket's inode and modification time. The inode alone is not enough, as a successor may reuse it."""
 
 
 @dataclass
 class _Socket:
     identity: Identity | None
-    """None: it is gone."""
+    """None if the socket is gone."""
     changed: asyncio.Event = field(default_factory=asyncio.Event)
 
 
 class PluginRegistry:
     def __init__(self, root_dir: str, network: Network) -> None:
         self.network = network
-        """By which handlers dial their plug-ins: `unix:PATH`."""
+        """The network that handlers use to dial their plugins at `unix:PATH`."""
         self._root_dir = root_dir
         self._folder = os.path.join(root_dir, FOLDER)
         self._handlers: dict[str, Callable[[], PluginHandler]] = {}
         self._sockets: dict[str, _Socket] = {}
 
     def handle(self, type_: str, handler: Callable[[], PluginHandler]) -> None:
-        """`handler` is called whenever a plug-in of that type shows up: until then nothing of it need be loaded."""
+        """Set the handler factory for a plugin type. It is called only when such a plugin appears, to allow lazy
+        imports.
+        """
         self._handlers[type_] = handler
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Watch the directory and register plugins until cancelled."""
         self._make_folders()
         with contextlib.closing(FolderWatch()) as watch:
             async with asyncio.TaskGroup() as tasks:
@@ -67,8 +69,10 @@ class PluginRegistry:
                     await watch.wait()
 
     def _make_folders(self) -> None:
-        """Drivers' manifests mount both as hostPath of the type Directory. Once only: made anew when they go, they
-        would keep a node's folder from being removed."""
+        """Create the two directories that driver manifests mount as a hostPath of type Directory.
+
+        This happens only once, because recreating them would keep a node's directory from being removed.
+        """
         try:
             for folder in (self._folder, os.path.join(self._root_dir, "plugins")):
                 os.makedirs(folder, mode=0o750, exist_ok=True)
@@ -102,7 +106,7 @@ class PluginRegistry:
         del self._sockets[path]
 
     async def _register(self, path: str) -> tuple[Plugin, PluginHandler] | None:
-        from argosy.node_agent.plugins.handshake import shake_hands  # with its messages, which most nodes never need
+        from argosy.node_agent.plugins.handshake import shake_hands  # Lazy: most nodes never need its messages.
 
         channel = self.network.dial(f"unix:{path}")
         try:
@@ -131,7 +135,7 @@ async def _deregister(plugin: Plugin, handler: PluginHandler) -> None:
 
 
 def _entries(folder: str) -> list[tuple[str, os.stat_result]]:
-    """Without hidden ones, those that go meanwhile, and links to folders, which may lead in a circle."""
+    """List a directory, skipping hidden or vanished entries and symlinks to directories, which may form a loop."""
     found = []
     with contextlib.suppress(OSError), os.scandir(folder) as entries:
         for entry in entries:

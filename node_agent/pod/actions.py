@@ -1,7 +1,7 @@
-"""What to do next for a pod that should run: a pure function of its spec and of what the runtime shows.
+"""Computes the next actions for a pod that should run, as a pure function of its spec and the runtime's state.
 
-The worker calls it on every pass and carries it out; it is level-triggered, so a lost notice costs time only. The
-rules are the kubelet's (upstream kuberuntime `computePodActions`).
+The worker calls it on every sync and carries out the result. It is level-triggered, so a lost event only costs time.
+The rules follow upstream's kuberuntime `computePodActions`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class Kill:
-    """End one container; `message` is why, for its event."""
+    """A container to stop, with the message for its event."""
 
     container: ContainerStatus
     message: str
@@ -27,13 +27,13 @@ class Kill:
 
 @dataclass(frozen=True)
 class PodActions:
-    """What `PodRunner` is to do now. `reset` comes alone: what else is to be done is seen when it was."""
+    """The actions that `PodRunner` must take now. `reset` always comes alone; the rest is computed afterwards."""
 
     kill_pod: bool = False
-    """End every container and the sandbox. Without `create_sandbox` the pod has come to its end."""
+    """Stop every container and the sandbox. Without `create_sandbox`, the pod has finished."""
     create_sandbox: bool = False
     sandbox_attempt: int = 0
-    """Of the sandbox to be made; 0 for a pod's first one."""
+    """The attempt number of the sandbox to create; 0 for a pod's first."""
     kill: Sequence[Kill] = ()
     init: Sequence[JsonObject] = ()
     """Init containers (and sidecars) to start now."""
@@ -42,29 +42,29 @@ class PodActions:
     ephemeral: Sequence[JsonObject] = ()
     """Ephemeral containers to start now."""
     reset: Sequence[ContainerStatus] = ()
-    """To be removed, running or not, so that the pod begins anew; last what asked for it."""
+    """Containers to remove, running or not, for RestartAllContainers. Those that triggered it come last."""
     initialized: bool = False
-    """The init containers have done their part: main ones may start."""
+    """Whether the init containers have completed, so that main containers may start."""
 
 
 @dataclass(frozen=True)
 class ContainerHealth:
-    """What the probes say, by container id."""
+    """Probe results and pending resize restarts, by container ID."""
 
     failed: Mapping[str, str] = field(default_factory=dict)
-    """Containers to be killed: `liveness` or `startup`."""
+    """The containers to kill, each with the probe that failed: `liveness` or `startup`."""
     started: Mapping[str, bool] = field(default_factory=dict)
     resized: Mapping[str, str] = field(default_factory=dict)
-    """Containers that must start anew to get their resources, and the message of it."""
+    """The containers that must restart to apply a resize, each with its event message."""
 
 
 def restart_policy(pod: JsonObject, container: JsonObject) -> str:
-    """Always, OnFailure or Never; a container may have its own."""
+    """Return the container's own restart policy, or else the pod's: Always, OnFailure or Never."""
     return restarts.restart_policy(meta.spec(pod), container)
 
 
 def container_hash(container: JsonObject) -> str:
-    """Changes when the container must be made anew: name and image, the only mutable part of a running pod."""
+    """Hash the container's name and image. The container must be recreated when the hash changes."""
     return _hash(container["name"], container.get("image", ""))
 
 
@@ -82,12 +82,12 @@ def should_restart(pod: JsonObject, container: JsonObject, status: ContainerStat
 
 
 def restarts_after(pod: JsonObject, container: JsonObject, exit_code: int) -> bool:
-    """By the container's first rule for the code, else by its policy."""
+    """Return whether the container restarts after `exit_code`, by its first matching rule or else its policy."""
     return restarts.restarts_after(meta.spec(pod), container, exit_code)
 
 
 def _to_reset(containers: Sequence[JsonObject], seen: PodState) -> tuple[ContainerStatus, ...]:
-    """All there is of a pod's containers when one of them has ended with a code that begins the pod anew."""
+    """Return all container instances to remove if an exit code triggered RestartAllContainers, else nothing."""
     sources = [
         status
         for container in containers
@@ -103,7 +103,7 @@ def _to_reset(containers: Sequence[JsonObject], seen: PodState) -> tuple[Contain
 
 
 def is_initialized(pod: JsonObject, seen: PodState) -> bool:
-    """Whether the init containers have done their part in this sandbox, whatever is left of them."""
+    """Return whether init has completed in this sandbox, even if the init containers have since been removed."""
     return any(seen.active(container["name"]) is not None for container in meta.spec(pod).get("containers") or [])
 
 
@@ -157,7 +157,7 @@ def _sandbox_lost(pod: JsonObject, seen: PodState) -> bool:
 
 
 def _anew(pod: JsonObject, seen: PodState, inits: list[JsonObject], mains: list[JsonObject]) -> PodActions:
-    """No usable sandbox: end what is left, and begin again if something is still to be done."""
+    """Return the actions for a pod without a usable sandbox: stop what is left, and start over if work remains."""
     attempt = seen.sandbox.attempt + 1 if seen.sandbox else 0
     if not _may_restart(pod) and attempt and seen.containers:
         return PodActions(kill_pod=True)
@@ -179,7 +179,7 @@ def _anew(pod: JsonObject, seen: PodState, inits: list[JsonObject], mains: list[
 
 
 def _before(pod: JsonObject, container: JsonObject, seen: PodState) -> ContainerStatus | None:
-    """A container that ended in an earlier sandbox counts, when its policy says that it stays ended."""
+    """Return the container's exit in an earlier sandbox if its policy forbids a restart, else None."""
     status = seen.latest(container["name"])
     if status is not None and status.state is State.EXITED and not should_restart(pod, container, status):
         return status
@@ -189,7 +189,9 @@ def _before(pod: JsonObject, container: JsonObject, seen: PodState) -> Container
 def _trouble(
     pod: JsonObject, container: JsonObject, status: ContainerStatus, health: ContainerHealth
 ) -> tuple[str, bool]:
-    """Why a running container must end ("" when it need not), and whether it starts again: a sidecar always does."""
+    """Return why a running container must stop ("" if it need not), and whether to restart it. Sidecars always
+    restart.
+    """
     name = status.name
     expected = status.annotations.get(HASH_ANNOTATION, "")
     if expected and expected != container_hash(container):
@@ -203,7 +205,8 @@ def _trouble(
 
 
 def _init_step(pod: JsonObject, seen: PodState, health: ContainerHealth, inits: list[JsonObject]) -> PodActions:
-    """One step of the init sequence: each runs to its end, a sidecar only until it has started."""
+    """Return the next step of the init sequence, which waits for each container to complete, or a sidecar to
+    start."""
     begun = is_initialized(pod, seen)
     kill: list[Kill] = []
     start: list[JsonObject] = []

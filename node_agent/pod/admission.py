@@ -1,4 +1,7 @@
-"""The node's own last word on a pod that was bound to it (upstream pkg/kubelet/lifecycle/predicate.go); pure."""
+"""The kubelet's admission checks for a pod bound to its node (upstream pkg/kubelet/lifecycle/predicate.go).
+
+No I/O.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,9 @@ OS_LABEL = "kubernetes.io/os"
 
 
 def with_extended(allocatable: Mapping[str, str], node: JsonObject | None) -> dict[str, str]:
-    """Beside what the machine has, what somebody else wrote into the Node's status (administrators do)."""
+    """Return `allocatable` plus the extended resources that others, such as administrators, wrote to the Node's
+    status.
+    """
     amounts = (meta.status(node).get("allocatable") or {}) if node is not None else {}
     return {**{name: str(value) for name, value in amounts.items() if name not in BUILT_IN}, **allocatable}
 
@@ -29,7 +34,7 @@ def admit(
     node: JsonObject | None,
     allowed_sysctls: Mapping[str, str] = sysctls.SAFE,
 ) -> tuple[str, str] | None:
-    """(reason, message) of the refusal, or None. `others` are the pods that the node has taken and that still run."""
+    """Return (reason, message) if the pod is rejected, else None. `others` are the admitted pods that still run."""
     if meta.labels(pod).get(OS_LABEL, "linux") != "linux":
         message = f"Failed to admit pod as the `{OS_LABEL}` label doesn't match node label"
         return "PodOSSelectorNodeLabelDoesNotMatch", message
@@ -54,14 +59,14 @@ def admit(
 
 
 def is_for(pod: JsonObject, node: JsonObject) -> bool:
-    """By its selector and its affinity."""
+    """Return whether the node matches the pod's node selector and affinity."""
     return node_affinity.matches(pod, meta.labels(node), meta.name(node))
 
 
 def _failed_predicate(
     pod: JsonObject, running: Iterable[JsonObject], node: JsonObject | None
 ) -> tuple[str, str] | None:
-    """A predicate of the scheduler that does not hold here, for pods that never met a scheduler."""
+    """Return (reason, message) for a failed scheduler predicate. This catches pods that bypassed the scheduler."""
     if node is not None and not is_for(pod, node):
         return _refusal("NodeAffinity", "node(s) didn't match Pod's node affinity/selector")
     used = [port for other in running for port in ports.host_ports(other)]

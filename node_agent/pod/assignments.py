@@ -1,6 +1,6 @@
-"""What pod workers need of the devices, CPUs and memory that containers have to themselves.
+"""The pod workers' interface to the devices, CPUs and memory that containers get exclusively.
 
-`node_agent/resource_managers/` has a real node's.
+The implementation for real nodes is in `node_agent/resource_managers/`.
 """
 
 from __future__ import annotations
@@ -14,79 +14,82 @@ from argosy.objects.types import JsonObject
 
 
 class AssignmentError(Exception):
-    """A container cannot start with what it is to have, for now."""
+    """A container cannot start with its assigned resources for now."""
 
 
 @dataclass(frozen=True)
 class AgentHooks:
-    """What the managers know of their node, and do to it."""
+    """The callbacks through which the resource managers query and notify the kubelet."""
 
     holders: Callable[[], Collection[str] | None]
-    """Uids of the pods that run or are being judged; None while not all are known."""
+    """Returns the UIDs of pods that are running or being admitted, or None until all pods are known."""
     wake: Callable[[str], None]
-    """What a pod's status tells of has changed."""
+    """Triggers a pod's sync after something in its status has changed."""
     fail: Callable[[str, str, str], None]
-    """Ends a pod for good, with a reason and a message."""
+    """Fails a pod permanently, given its UID, a reason and a message."""
     offer_changed: Callable[[], None]
-    """What the Node's status tells of has."""
+    """Triggers a Node status update after the device capacity has changed."""
 
 
 class Assignments:
-    """As it is, a hollow node's: nothing is anybody's own."""
+    """Exclusive resource assignments. This base class assigns nothing and is used by hollow nodes."""
 
     def attach(self, node: AgentHooks) -> None:
-        """Before anything else."""
+        """Connect the kubelet's callbacks. Must be called before any other method."""
 
     async def run(self) -> None:
-        """Until cancelled, or until there is nothing to do."""
+        """Run background work until cancelled, or return if there is none."""
 
     def node_restarted(self) -> None:
-        """Nothing runs that ran before. Raises OSError."""
+        """Handle a node reboot, after which no earlier container runs. Raises OSError if saving the state fails."""
 
     def offer(self, told: Mapping[str, str]) -> dict[str, tuple[int, int]]:
-        """Capacity and allocatable of devices by resource; `told` is the capacity that the Node has by now."""
+        """Return device capacity and allocatable by resource. `told` is the capacity in the Node's current status."""
         return {}
 
     def decided(self) -> dict[str, str]:
-        """Amounts that hold no pod back which `assign` has taken, whatever the Node says by now."""
+        """Return allocatable overrides, so that a stale Node status cannot reject a pod that `assign` accepted."""
         return {}
 
     async def assign(self, pod: JsonObject) -> tuple[str, str] | None:
-        """Give a new pod all that it is to have, or nothing: then (reason, message). Raises OSError."""
+        """Assign all of a new pod's resources, or none and return (reason, message).
+
+        Raises OSError if saving fails.
+        """
         return None
 
     def release(self, pod_uid: str) -> None:
-        """Of a pod that was not admitted after all."""
+        """Release the resources of a pod that was rejected after all."""
 
     def collect(self) -> None:
-        """A pod may have ended."""
+        """Release the resources of any pods that have ended."""
 
     def resize_refusal(self, pod: JsonObject, granted: JsonObject) -> str:
-        """Why a pod can never have what it asks for by now; empty when it can."""
+        """Return why the pod's requested resize is infeasible, or "" if it is feasible."""
         return ""
 
     def pod_limits(self, pod_uid: str, limits: PodLimits) -> PodLimits:
-        """As they are to be set."""
+        """Return the pod's cgroup limits, adjusted for its exclusive resources."""
         return limits
 
     def resources(self, pod_uid: str, container_name: str, resources: Resources) -> Resources:
-        """As they are to be set."""
+        """Return the container's resources, adjusted for its assigned CPUs and memory."""
         return resources
 
     async def prepare(self, pod: JsonObject, container: JsonObject) -> None:
-        """Before each start. Raises AssignmentError."""
+        """Prepare the container's resources before each start. Raises AssignmentError on failure."""
 
     def environment(self, pod_uid: str, container_name: str) -> dict[str, str]:
-        """What its devices' plug-ins want it to have."""
+        """Return the environment variables that device plugins set for the container."""
         return {}
 
     def equip(self, pod_uid: str, config: ContainerConfig) -> ContainerConfig:
-        """With the rest of that, and with its CPUs and memory."""
+        """Return the container config with its devices, CPUs and memory added."""
         return config
 
     def started(self, container_id: str, config: ContainerConfig) -> None:
-        """The shared CPUs may have changed while it was made."""
+        """Record a started container. The shared CPU pool may have changed while it was being created."""
 
     def health(self, pod_uid: str) -> dict[str, list[JsonObject]]:
-        """`allocatedResourcesStatus` by container name."""
+        """Return the pod's `allocatedResourcesStatus` entries by container name."""
         return {}

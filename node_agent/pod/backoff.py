@@ -1,6 +1,6 @@
-"""Back-off by key as client-go's flowcontrol keeps it: a delay that doubles while failures follow each other.
+"""Per-key exponential backoff, like client-go's flowcontrol: the delay doubles with each consecutive failure.
 
-Used for crashing containers (10 s to 5 min, forgotten after 10 min without a failure) and for image pulls.
+Used for image pulls and crashing containers (10 s to 5 min, reset after 10 min without a failure).
 """
 
 from __future__ import annotations
@@ -24,19 +24,19 @@ class Backoff:
         self._entries: dict[str, _Entry] = {}
 
     def delay_s(self, key: str) -> float:
-        """The present delay; 0 before the first failure."""
+        """Return the current delay, which is 0 before the first failure."""
         entry = self._entries.get(key)
         return entry.delay_s if entry else 0.0
 
     def wait_s(self, key: str, failed_at: float, now: float) -> float:
-        """Seconds to wait for a failure at `failed_at`; 0 when its delay is over."""
+        """Return the seconds left to wait after a failure at `failed_at`, or 0 if the delay has passed."""
         entry = self._entries.get(key)
         if entry is None or self._expired(entry, failed_at):
             return 0.0
         return max(0.0, failed_at + entry.delay_s - now)
 
     def failed(self, key: str, at: float) -> None:
-        """Count one failure: the delay starts, doubles, or starts anew when the last one is long ago."""
+        """Record a failure. The delay doubles, or starts over if there was no recent failure."""
         entry = self._entries.get(key)
         if entry is None or self._expired(entry, at):
             self._entries[key] = _Entry(self._initial_s, at)
@@ -51,7 +51,7 @@ class Backoff:
 
 
 def text(seconds: float) -> str:
-    """Seconds as Go prints a duration: `10s`, `2m40s`, `5m0s`."""
+    """Format seconds as Go prints a duration: `10s`, `2m40s`, `5m0s`."""
     whole = int(seconds)
     if whole < 60:
         return f"{whole}s"

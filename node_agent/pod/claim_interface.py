@@ -1,4 +1,4 @@
-"""What pod workers need of the devices that ResourceClaims were allocated. `node_agent/dra/` has a real node's."""
+"""The pod workers' interface to the devices allocated to ResourceClaims. `node_agent/dra/` implements it."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from argosy.objects.types import JsonObject
 
 
 class ClaimError(Exception):
-    """Devices cannot be prepared, or given back, now."""
+    """Devices cannot be prepared or unprepared for now."""
 
 
 @dataclass(frozen=True)
@@ -20,7 +20,7 @@ class PreparedDevice:
     share_id: str = ""
     cdi_ids: Sequence[str] = ()
     requests: Sequence[str] = ()
-    """Of its claim; none for all."""
+    """The claim's requests that this device serves; empty means all."""
 
 
 @dataclass(frozen=True)
@@ -31,29 +31,29 @@ class PreparedClaim:
 
 
 class Claims:
-    """As it is, a hollow node's: pods with claims run, and no driver is asked."""
+    """The devices of ResourceClaims. This base class, used by hollow nodes, runs pods without calling any driver."""
 
     async def prepare(self, pod: JsonObject) -> None:
-        """Before each sandbox; idempotent. Raises ClaimError."""
+        """Prepare the pod's claims before each new sandbox. Idempotent. Raises ClaimError on failure."""
 
     async def unprepare(self, pod_uid: str) -> None:
-        """When nothing of the pod runs any more; idempotent. Raises ClaimError."""
+        """Unprepare the claims of a pod that has fully stopped. Idempotent. Raises ClaimError on failure."""
 
     def holds(self, pod_uid: str) -> bool:
-        """Whether there is something to unprepare."""
+        """Return whether the pod has claims to unprepare."""
         return False
 
     def pod_uids(self) -> list[str]:
-        """Of all for which there is."""
+        """Return the UIDs of all pods that have claims to unprepare."""
         return []
 
     def of_container(self, pod: JsonObject, container: JsonObject) -> Sequence[PreparedClaim]:
-        """The claims that it uses, each with the devices of the requests that it uses."""
+        """Return the claims that the container uses, each with the devices of the requests that it uses."""
         return ()
 
     def cdi_devices(self, pod: JsonObject, container: JsonObject) -> list[str]:
-        """Raises ClaimError."""
+        """Return the container's CDI device IDs. Raises ClaimError if a claim is not prepared."""
         return []
 
     def add_health(self, pod: JsonObject, status: JsonObject) -> None:
-        """To containers' `allocatedResourcesStatus` in a pod's status that is being made."""
+        """Add device health to the containers' `allocatedResourcesStatus` in `status`."""

@@ -1,7 +1,7 @@
-"""Ends containers: preStop, SIGTERM, the grace period, SIGKILL; and whole pods, sidecars last.
+"""Stops containers (preStop, SIGTERM, grace period, SIGKILL) and whole pods, with sidecars last.
 
-Upstream `killContainersWithSyncResult` and `terminationOrdering`. Everything here may be cancelled and begun again:
-it only ever brings things nearer to being stopped.
+Follows upstream's `killContainersWithSyncResult` and `terminationOrdering`. Every operation is safe to cancel and
+repeat, because each only moves containers closer to being stopped.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ from argosy.objects.types import JsonObject
 log = logs.get("node_agent.pod.container_stopper")
 
 MIN_GRACE_S = 2
-"""What SIGTERM gets at least, however little time is left or was given."""
+"""The minimum time between SIGTERM and SIGKILL, however little of the grace period is left."""
 KILLS = 5
 KILL_S = 0.1
-"""How long what was killed there, or uses a volume, has to end."""
+"""The delay between checks or attempts while waiting for processes to exit or release a volume."""
 PATIENCE_S = 10.0
 """How long beyond the grace period the runtime may keep failing to stop a pod before the pod is killed without it."""
 CONFIRM_POLLS = 20
@@ -43,7 +43,7 @@ class Stopper:
     def __init__(self, context: PodContext) -> None:
         self._context = context
         self._pre_stopped: dict[str, None] = {}
-        """Ids of containers whose preStop hook was run, or begun: one that is stopped again gets its signal only."""
+        """The IDs of containers whose preStop hook has been started. Stopping one again only sends the signal."""
         self._failing_since_s: float | None = None
         """When the first attempt to stop something began, if all attempts since then have failed."""
 
@@ -53,7 +53,7 @@ class Stopper:
     async def stop(
         self, pod: JsonObject, status: ContainerStatus, grace_s: int, pod_ips: Sequence[str], message: str
     ) -> None:
-        """End one container within `grace_s`; `message` is why. Raises RuntimeFailure."""
+        """Stop one container within `grace_s`, with `message` as the event text. Raises RuntimeFailure on failure."""
         await self._insist(pod, self._end(pod, status, grace_s, pod_ips, message), grace_s, status.id)
 
     async def _insist(self, pod: JsonObject, ending: Awaitable[None], grace_s: int, container_id: str = "") -> None:
@@ -84,7 +84,7 @@ class Stopper:
         return True
 
     async def _terminate_directly(self, container_id: str, grace_s: int) -> None:
-        """Give a container its SIGTERM and its grace period without the runtime's help."""
+        """Send a container SIGTERM and wait out its grace period, without the runtime's help."""
         shims = self._context.shims
         shims.terminate(container_id)
         for _ in range(round(grace_s / KILL_S)):
@@ -115,7 +115,8 @@ class Stopper:
         message: str = "",
         after: Sequence[asyncio.Event] = (),
     ) -> None:
-        """SIGTERM waits for what it is to come `after`."""
+        """Run the preStop hook, wait for the events in `after`, then stop the container, all within the grace
+        period."""
         container = find_container(pod, status.name)
         path = field_path(pod, container) if container else ""
         text = message or f"Stopping container {status.name}"
@@ -154,12 +155,18 @@ class Stopper:
             self._context.recorder.event(pod, "Warning", "FailedPreStopHook", "PreStopHook failed", field_path=path)
 
     async def stop_each(self, pod: JsonObject, containers: Sequence[ContainerStatus], pod_ips: Sequence[str]) -> None:
-        """End them at once, without hooks and with the least time. Raises RuntimeFailure."""
+        """Stop the containers concurrently, without hooks and with minimal grace.
+
+        Raises RuntimeFailure on failure.
+        """
         await self._insist(pod, _all([self._end(pod, status, 0, pod_ips) for status in containers]), 0)
 
     async def stop_all(self, pod: JsonObject, seen: PodState, grace_s: int) -> None:
-        """All preStop hooks at once, SIGTERM to main containers, then to sidecars from the last to the first; then
-        the sandboxes. Raises RuntimeFailure."""
+        """Stop the whole pod. Raises RuntimeFailure on failure.
+
+        All preStop hooks run concurrently. The main containers stop first, then the sidecars in reverse order, then
+        the sandboxes.
+        """
         await self._insist(pod, self._end_all(pod, seen, grace_s), grace_s)
 
     async def _end_all(self, pod: JsonObject, seen: PodState, grace_s: int) -> None:
@@ -189,7 +196,7 @@ class Stopper:
 
 
 async def clear(step: Callable[[str], Awaitable[None] | None], pod_uid: str, what: str) -> OSError | None:
-    """Remove one thing of a pod. What is stuck holds up no pod: it is returned, and housekeeping tries again."""
+    """Run one cleanup step with retries. A lasting error is returned, not raised, and housekeeping retries later."""
     problem: OSError | None = None
     for _ in range(KILLS):
         try:
@@ -206,7 +213,7 @@ async def clear(step: Callable[[str], Awaitable[None] | None], pod_uid: str, wha
 
 
 async def _all(steps: Sequence[object]) -> None:
-    """Run them side by side to the end, then raise the first failure."""
+    """Run the steps concurrently to completion, then raise the first failure."""
     results = await asyncio.gather(*steps, return_exceptions=True)  # type: ignore[call-overload]
     for result in results:
         if isinstance(result, BaseException):

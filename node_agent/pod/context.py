@@ -1,6 +1,6 @@
-"""What all pods of a node share: made once, before the first pod, and handed to everything that works on one.
+"""The settings and services shared by all pods of a node, passed to everything that works on a pod.
 
-`NodeAgent` makes it of the machine under it and of what it follows at the API server.
+`NodeAgent` builds the context once, before the first pod, from the machine and its informers.
 """
 
 from __future__ import annotations
@@ -30,22 +30,22 @@ PARALLEL_SANDBOXES = 8
 
 @dataclass(frozen=True)
 class PodSettings:
-    """What of the node's configuration pods see."""
+    """The part of the node's configuration that affects pods."""
 
     node_name: str
     host_ips: Sequence[str]
     cluster_dns: Sequence[str] = ()
     cluster_domain: str = "cluster.local"
     memory_bytes: int = 0
-    """Of the node, for OOM scores."""
+    """The node's memory, used to compute OOM scores."""
     allocatable: Mapping[str, str] = field(default_factory=dict)
     allowed_sysctls: Mapping[str, str] = field(default_factory=lambda: SAFE)
     masked_paths: Sequence[str] = ()
-    """Hidden from containers, beside what is hidden on every machine."""
+    """Machine-specific paths to hide from containers, in addition to the defaults."""
     user_namespaces_handler: str = ""
     runtime_name: str = "containerd"
     dead_containers_kept: int = 1
-    """Per container name, for `logs --previous` and lastState."""
+    """How many dead instances to keep per container name, for `logs --previous` and lastState."""
 
 
 @dataclass(frozen=True)
@@ -61,16 +61,16 @@ class PodContext:
     probes: ProbeManager
     recorder: EventRecorder
     pods: Resource
-    """At the API server."""
+    """The API client for pods."""
     lookup: Lookup
     services: Callable[[], Sequence[JsonObject] | None]
-    """All services; None before they were read once."""
+    """Returns all Services, or None until they have been listed once."""
     network_problem: Callable[[], str]
-    """Why pods cannot get an address yet; empty when they can."""
+    """Returns why pods cannot get an IP address yet, or "" if they can."""
     has_apparmor: Callable[[], bool]
     assignments: Assignments = field(default_factory=Assignments)
     shims: Shims = field(default_factory=Shims)
     claims: Claims = field(default_factory=Claims)
     metrics: AgentMetrics = field(default_factory=AgentMetrics)
     sandbox_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(PARALLEL_SANDBOXES))
-    """Sandboxes that are made at the same time."""
+    """Limits how many sandboxes are created concurrently."""

@@ -1,4 +1,4 @@
-"""Lifecycle handlers: postStart and preStop by exec, HTTP or sleep (upstream pkg/kubelet/lifecycle)."""
+"""Runs postStart and preStop lifecycle handlers: exec, HTTP or sleep (upstream pkg/kubelet/lifecycle)."""
 
 from __future__ import annotations
 
@@ -14,20 +14,20 @@ from argosy.wire.http import HttpError, Request
 
 HTTP_TIMEOUT_S = 60.0
 EXEC_TIMEOUT_S = 3600.0
-"""The pod's grace period ends a preStop earlier."""
+"""The timeout of exec hooks. The pod's grace period cuts a preStop hook short before that."""
 USER_AGENT = "kube-lifecycle/1.36"
 _PATH_CHARS = "/:@!$&'()*+,;=~"
 _NO_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")
 _NOT_TLS = "wrong version number"
-"""Says OpenSSL of a server that answers in plain text."""
+"""OpenSSL's error text when a server responds in plain text."""
 
 
 class HookError(Exception):
-    """A handler that failed; the message says how."""
+    """A lifecycle handler failed."""
 
 
 def port_number(container: JsonObject, port: object) -> int:
-    """A probe's or hook's port by number or by the container's port name. Raises ValueError."""
+    """Resolve a probe's or hook's port, given as a number or a port name. Raises ValueError for an unknown name."""
     if isinstance(port, int):
         return port
     for item in container.get("ports") or []:
@@ -48,7 +48,7 @@ def url_of(action: JsonObject, port: int, default_host: str) -> str:
 
 
 def encoded(path: str) -> str:
-    """A path, perhaps with a query, as it is sent; what is encoded already stays (upstream `formatURL`)."""
+    """Percent-encode a path and its optional query, keeping existing escapes (upstream `formatURL`)."""
     name, mark, query = path.partition("#")[0].partition("?")
     if _NO_ESCAPE.search(name):
         return quote(path)
@@ -56,12 +56,12 @@ def encoded(path: str) -> str:
 
 
 def headers_of(action: JsonObject, user_agent: str) -> dict[str, str]:
-    """Headers by name; an entry with an empty value removes a default one."""
+    """Return the request headers by name. An entry with an empty value removes a default header."""
     result = {"user-agent": user_agent, "accept": "*/*"}
     for header in action.get("httpHeaders") or []:
         name, value = str(header["name"]).lower(), str(header.get("value") or "")
         if value:
-            result[name] = value.encode().decode("latin-1")  # as which it is sent
+            result[name] = value.encode().decode("latin-1")  # Headers are sent as Latin-1.
         else:
             result.pop(name, None)
     return result
@@ -70,7 +70,7 @@ def headers_of(action: JsonObject, user_agent: str) -> dict[str, str]:
 async def _ask(
     context: PodContext, pod: JsonObject, action: JsonObject, container: JsonObject, pod_ips: Sequence[str]
 ) -> None:
-    """Any answer will do. Raises HttpError and ValueError."""
+    """Send an HTTP hook's request; any response is a success. Raises HttpError, or ValueError for a bad port."""
     url = url_of(action, port_number(container, action.get("port")), pod_ips[0] if pod_ips else "")
     headers = headers_of(action, USER_AGENT)
     try:
@@ -94,7 +94,7 @@ async def run_handler(
     container_id: str,
     pod_ips: Sequence[str],
 ) -> None:
-    """Raises HookError; cancelling it abandons the handler."""
+    """Run a lifecycle handler. Raises HookError if it fails. Cancellation abandons the handler."""
     if handler.get("exec"):
         command = [str(word) for word in handler["exec"].get("command") or []]
         try:

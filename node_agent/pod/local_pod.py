@@ -1,7 +1,7 @@
-"""One pod as this node has it: what its worker, its runner and its terminator share.
+"""The node-local state of one pod, shared by its worker, runner and terminator.
 
-`PodWorker` makes it. It says which pod runs here, how far the node is with it, and holds those who keep something of
-it from one pass to the next: what was seen, granted, told and stopped. What only one of the three needs is theirs.
+`PodWorker` creates it. It holds the pod, its stage, and the helpers that keep state between syncs: the observer,
+resizer, reporter and stopper. State that only one of the three needs stays with that one.
 """
 
 from __future__ import annotations
@@ -24,31 +24,31 @@ TERMINAL = ("Succeeded", "Failed")
 
 
 class Stage(Enum):
-    """How far the node is with a pod; never goes back."""
+    """A pod's lifecycle stage on this node. It only moves forward."""
 
     NEW = "new"
-    """Not judged yet."""
+    """Admission has not run yet."""
     ACCEPTED = "accepted"
     REJECTED = "rejected"
-    """It has Failed, and never ran."""
+    """The pod failed admission and never ran."""
     ENDED = "ended"
-    """Nothing of it is left here; the object may still wait for finalizers."""
+    """Nothing of the pod is left on the node. Its object may still be waiting for finalizers."""
 
 
 class Neighbours(Protocol):
-    """The other pods of the node, and what they leave for one: `PodManager` tells."""
+    """The decisions that depend on the node's other pods. `PodManager` implements them."""
 
     async def admit(self, pod: JsonObject) -> tuple[str, str] | None:
-        """(reason, message) when the node cannot take a pod that it has not taken yet.
+        """Run admission for a new pod. Return (reason, message) if it is rejected, else None.
 
-        None holds only until the caller next waits: by then it has to count as taken.
+        None is valid only until the caller next awaits, so the caller must mark the pod as accepted before then.
         """
 
     def judge_resize(self, pod: JsonObject, granted: JsonObject) -> tuple[str, str] | None:
-        """(Deferred or Infeasible, message), or None when the node has what a running pod asks for."""
+        """Return (Deferred or Infeasible, message) if the node cannot fit the pod's resize, else None."""
 
     def retry_resizes(self) -> None:
-        """To be called when a pod gave something back: others may wait for it to grow."""
+        """Retry pending resizes. Call it whenever a pod releases resources."""
 
 
 class LocalPod:
@@ -57,28 +57,28 @@ class LocalPod:
         self.neighbours = neighbours
         self.uid = meta.uid(pod)
         self.stage = Stage.ACCEPTED if meta.status(pod).get("startTime") else Stage.NEW
-        """With a start time it was judged before, perhaps by a former agent, and is not judged again."""
+        """A pod with a start time was already admitted, perhaps by a previous kubelet, and skips admission."""
         self.reporter = (MirrorReporter if meta.is_static(pod) else Reporter)(context.pods, context.host, pod)
-        """Has the newest object; whatever else is kept of the pod would grow old."""
+        """Holds the newest Pod object. No other copy is kept, as it would go stale."""
         self.observer = Observer(context.runtime, self.uid, context.settings.host_ips)
         self.resizer = Resizer(context, pod, accepted=self.stage is Stage.ACCEPTED)
         self.status = StatusUpdater(context, self.reporter, self.resizer, is_new=self.stage is Stage.NEW)
         self.stopper = Stopper(context)
-        """Both who runs and who ends the pod stop containers by it, so that no preStop hook runs twice."""
+        """Shared by the runner and the terminator, so that no preStop hook runs twice."""
 
     @property
     def pod(self) -> JsonObject:
-        """As it runs here: with the resources that it was granted, whatever it asks for by now."""
+        """The pod with its allocated resources, which may differ from those it currently requests."""
         return self.resizer.allocated_pod(self.reporter.pod)
 
     @property
     def is_over(self) -> bool:
-        """It has Succeeded or Failed, by the newest status that was made here, written or not."""
+        """Whether the pod has Succeeded or Failed according to the newest local status, written or not."""
         return meta.status(self.reporter.local).get("phase") in TERMINAL
 
     @property
     def grace_s(self) -> int:
-        """What its containers have to end when nobody asked for less."""
+        """The pod's termination grace period, which applies unless a shorter one is requested."""
         return int(meta.spec(self.pod).get("terminationGracePeriodSeconds", DEFAULT_GRACE_S))
 
     def warn(self, reason: str, message: str) -> None:

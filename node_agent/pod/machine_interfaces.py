@@ -1,4 +1,4 @@
-"""What pod workers need from the machine, as protocols: a real node and a hollow one implement them."""
+"""The protocols through which pod workers use the machine. Real and hollow nodes both implement them."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from argosy.node_agent.runtime.interface import ContainerStatus, Device, Dns, Fi
 from argosy.objects.types import JsonObject
 
 Warn = Callable[[str, str], None]
-"""Makes an event of the pod from a reason and a message."""
+"""Records a warning event for the pod, given a reason and a message."""
 
 
 class VolumeError(Exception):
-    """A volume that cannot be set up now. `final` when waiting cannot help (an unsupported source)."""
+    """A volume cannot be set up now. `final` is set if retrying cannot help, as with an unsupported source."""
 
     def __init__(
         self,
@@ -36,14 +36,14 @@ class VolumeError(Exception):
         self.message = message
         self.final = final
         self.quiet = quiet
-        """Likely to pass by itself in a moment: told as an event only when it lasts."""
+        """Whether the error is probably transient, so that an event is recorded only if it persists."""
         self.stale = stale
-        """All volumes are there, one as it was before: its contents cannot be brought up to date now."""
+        """Whether all volumes are set up and only this one's contents could not be refreshed."""
         self.step = step
         self.reason = reason
-        """Of the event."""
+        """The event's reason."""
         self.rejection = rejection
-        """The reason with which the pod fails for it; empty: it waits."""
+        """The reason with which the pod must fail, or "" if it should wait."""
 
     def told(self) -> str:
         return f'{self.step} failed for volume "{self.volume}" : {self.message}'
@@ -51,7 +51,7 @@ class VolumeError(Exception):
 
 @dataclass(frozen=True)
 class Space:
-    """Of a file system, and what of it is used by what is told of."""
+    """A filesystem's capacity, and how much of it the measured volume, layer or log uses."""
 
     available_bytes: int
     capacity_bytes: int
@@ -69,136 +69,139 @@ class Space:
 
 @dataclass(frozen=True)
 class VolumePlace:
-    """Where a volume of a pod is."""
+    """The location of one of a pod's volumes."""
 
     name: str
     plugin: str
-    """As upstream calls it, such as `kubernetes.io/empty-dir`."""
+    """Upstream's plugin name, such as `kubernetes.io/empty-dir`."""
     path: str
-    """On the node; empty while it is not set up."""
+    """The path on the node; empty until the volume is set up."""
     has_driver: bool = False
-    """It is its driver that tells how full it is, not the file system."""
+    """Whether usage is reported by a CSI driver rather than read from the filesystem."""
     space: Space | None = None
-    """As it was last measured; None if it does not tell."""
+    """The last measured usage, or None if it is unknown."""
 
 
 class Volumes(Protocol):
-    """The volumes of pods. `set_up` is idempotent and brings contents up to date."""
+    """Manages pods' volumes. `set_up` is idempotent and refreshes their contents."""
 
     async def run(self) -> None:
-        """What goes on beside pods' passes, if anything; until cancelled."""
+        """Run any background work until cancelled."""
 
     async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
-        """`warn` hears of what takes long. Raises VolumeError."""
+        """Set up the pod's volumes, reporting slow operations to `warn`. Raises VolumeError on failure."""
 
     def places(self, pod: JsonObject) -> Sequence[VolumePlace]:
-        """Of each volume that a container of the pod uses."""
+        """Return the location of each volume that the pod's containers use."""
 
     async def measure(self) -> None:
-        """Ask drivers and file systems how full volumes are, for `places`. Who does not answer soon is left out."""
+        """Refresh the usage that `places` reports, skipping drivers and filesystems that do not respond quickly."""
 
     def mount_image(self, pod: JsonObject, name: str, files: FileSystem) -> None:
-        """Fill an `image` volume. Raises OSError."""
+        """Mount an image's files as an `image` volume. Raises OSError on failure."""
 
     async def reach(self, pod: JsonObject, container: JsonObject) -> None:
-        """Until the volumes answer that `mounts` looks into: a file server may be away. Raises VolumeError."""
+        """Wait for the volumes that `mounts` inspects to respond, as a file server may be down.
+
+        Raises VolumeError.
+        """
 
     def mounts(self, pod: JsonObject, container: JsonObject, env: Mapping[str, str]) -> list[Mount]:
-        """volumeMounts as the runtime takes them. Raises VolumeError."""
+        """Return the container's volumeMounts as runtime mounts. Raises VolumeError if one cannot be resolved."""
 
     def devices(self, pod: JsonObject, container: JsonObject) -> list[Device]:
-        """The same for volumeDevices."""
+        """Return the container's volumeDevices as runtime devices. Raises VolumeError if one cannot be resolved."""
 
     def read(self, pod: JsonObject, volume: str, path: str) -> bytes | None:
-        """A small file that a container wrote; None when there is none. Raises VolumeError."""
+        """Read a small file from a volume, or return None if it does not exist. Raises VolumeError on failure."""
 
     async def usage_bytes(self, pod: JsonObject) -> Mapping[str, int]:
-        """What the pod's emptyDirs hold on disk, by volume name. Raises OSError."""
+        """Return the disk usage of the pod's emptyDirs by volume name. Raises OSError if measuring fails."""
 
     def refresh_s(self, pod: JsonObject) -> float | None:
-        """Seconds until `set_up` must be called again though nothing changed (tokens); None for never."""
+        """Return the seconds until `set_up` must run again to refresh tokens, or None if it need not."""
 
     async def release(self, pod_uid: str, warn: Warn) -> None:
-        """Give drivers their volumes back; returns when they have taken them, and `warn` hears why they do not."""
+        """Release the pod's CSI volumes and wait until that is done, reporting failures to `warn`."""
 
     async def tear_down(self, pod_uid: str) -> None:
-        """Unmount and delete everything, which may take long; idempotent. Raises OSError."""
+        """Unmount and delete all of the pod's volumes, which may be slow. Idempotent. Raises OSError on failure."""
 
     def pod_uids(self) -> list[str]:
-        """Uids of pods that have anything on this machine."""
+        """Return the UIDs of the pods that have volumes on this machine."""
 
 
 class PodFiles(Protocol):
-    """What a pod has on the node beside volumes: log folders, hosts file, termination messages."""
+    """Manages a pod's files other than volumes: log directories, the hosts file and termination messages."""
 
     def prepare(self, pod: JsonObject) -> str:
-        """Make its folders; gives the log directory. Raises OSError."""
+        """Create the pod's directories and return its log directory. Raises OSError on failure."""
 
     def container_mounts(
         self, pod: JsonObject, container: JsonObject, attempt: int, pod_ips: Sequence[str]
     ) -> list[Mount]:
-        """The hosts file and the termination log. Raises OSError."""
+        """Return the mounts for the hosts file and the termination log. Raises OSError if they cannot be created."""
 
     def termination_message(self, pod: JsonObject, container: JsonObject | None, status: ContainerStatus) -> str: ...
 
     def last_attempt(self, pod: JsonObject, container_name: str) -> int:
-        """The highest attempt that left a log; -1 for none."""
+        """Return the container's highest attempt number that left a log, or -1 if there is none."""
 
     def link_log(self, pod: JsonObject, container_name: str, container_id: str, log_path: str) -> None:
-        """Lead log collectors to a container's log, until that goes. Idempotent."""
+        """Link a container's log where log collectors find it, for as long as the log exists. Idempotent."""
 
     def log_bytes(self, pod: JsonObject, container_name: str) -> int:
-        """What its logs take, rotated ones too."""
+        """Return the size of the container's logs, including rotated ones."""
 
     def id_range(self, uid: str) -> IdRange:
-        """The ids of a pod's user namespace, its own until `remove`. Raises ConfigError, OSError."""
+        """Return the ID range of the pod's user namespace, reserved until `remove`. Raises ConfigError or OSError."""
 
     def node_dns(self) -> Dns:
-        """Raises ConfigError."""
+        """Return the node's resolver configuration. Raises ConfigError if it cannot be read."""
 
     def forget_attempt(self, pod: JsonObject, container_name: str, attempt: int) -> None:
         """Delete a removed container's log."""
 
     def allocation(self, uid: str) -> JsonObject | None:
-        """What was last kept of a pod's allocation; None when nothing was, or it cannot be read."""
+        """Return the pod's allocation checkpoint, or None if it is missing or unreadable."""
 
     def keep_allocation(self, uid: str, content: JsonObject) -> None:
-        """At once whole or not at all. Raises OSError."""
+        """Write the pod's allocation checkpoint atomically. Raises OSError on failure."""
 
     def remove(self, uid: str) -> None:
-        """Everything of a pod that is gone; its logs some sweeps later."""
+        """Remove the files of a deleted pod. Its logs are removed a few sweeps later."""
 
     def sweep(self) -> None:
-        """To be called every ten seconds or so. Raises OSError."""
+        """Remove the expired logs of deleted pods. Call it about every ten seconds. Raises OSError on failure."""
 
     def pod_uids(self) -> list[str]:
-        """Uids of pods that have anything here."""
+        """Return the UIDs of the pods that have files on this machine."""
 
 
 class Cgroups(Protocol):
     def parent(self, pod_uid: str, qos: str) -> str:
-        """The cgroup that the pod's containers live under."""
+        """Return the pod's cgroup, which is the parent of its containers' cgroups."""
 
     def make(self, pod_uid: str, qos: str, limits: PodLimits) -> None:
-        """Raises OSError."""
+        """Create the pod's cgroup if needed and apply its limits. Raises OSError on failure."""
 
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
-        """What a pod, or one of its containers, uses now, caches too. Raises OSError, ValueError."""
+        """Return the memory used by a pod or one container, including caches. Raises OSError or ValueError."""
 
     def processes(self, pod_uid: str, qos: str) -> int:
-        """How many process numbers a pod holds; each thread has one. 0 when it has no group."""
+        """Return the number of PIDs that the pod uses, one per thread, or 0 if it has no cgroup."""
 
     def weigh(self, burstable_milli: int) -> None:
-        """What Burstable pods together ask for, in thousandths of a CPU: their class's weight. Raises OSError."""
+        """Set the Burstable cgroup's CPU weight from its pods' total millicores. Raises OSError on failure."""
 
     def pids(self, pod_uid: str, container_id: str = "") -> list[int]:
         """Return the live processes of a pod, or of one of its containers."""
 
     def kill(self, pod_uid: str, container_id: str = "") -> None:
-        """End what runs in a pod, or in one of its containers, although the runtime cannot."""
+        """Kill the processes of a pod, or of one of its containers, without the runtime's help."""
 
     def remove(self, pod_uid: str) -> None:
-        """Wherever it is; idempotent. Raises OSError while processes are left."""
+        """Remove the pod's cgroup from any QoS class. Idempotent. Raises OSError while processes remain."""
 
     def pod_uids(self) -> list[str]:
-        """Uids of pods that have a cgroup."""
+        """Return the UIDs of the pods that have a cgroup."""

@@ -1,4 +1,4 @@
-"""All pods of this node: a worker for each, admission of new ones, and the removal of what nobody owns any more."""
+"""Manages all pods of this node: runs a worker for each, admits new ones, and cleans up after orphaned ones."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ log = logs.get("node_agent.pod.manager")
 HOUSEKEEPING_S = 60.0
 PREEMPTION_POLL_S = 0.2
 END_S = 20.0
-"""How long an agent that ends waits for calls to the runtime: another one is to renew the node's lease in time."""
+"""How long shutdown waits for runtime calls. It is bounded so that the next kubelet renews the lease in time."""
 
 
 class PodManager:
@@ -47,23 +47,25 @@ class PodManager:
         registration: Registration,
         hands_over: bool = False,
     ) -> None:
-        """`informer` is of this node's pods; `hands_over`: others can run them when the node stops."""
+        """Manage the pods from `informer`. `hands_over` says that other nodes can run them when this one stops."""
         self._context = context
         self._informer = informer
         self._registration = registration
         self._hands_over = hands_over
         self._workers: dict[str, PodWorker] = {}
-        """By uid. One that has ended stays while its object is there: the next event about it would begin it anew."""
+        """The workers by pod UID. A finished one stays while its object exists, or the next event would restart the
+        pod.
+        """
         self._tasks: dict[str, asyncio.Task[None]] = {}
-        """Of the workers that have not ended."""
+        """The tasks of the workers that have not finished."""
         self._cleared = False
-        """What former agents left was looked through once; until then that is tried every second."""
+        """Whether the first cleanup after previous kubelets has run. Until then it is retried every second."""
         self._known = asyncio.Event()
-        """The first list of this node's pods has come."""
+        """Set once the first list of this node's pods has arrived."""
         self._static_changed: Callable[[], None] | None = None
 
     def leave_static_pods_to(self, changed: Callable[[], None]) -> None:
-        """Somebody else begins and ends them, and keeps their mirrors; `changed` hears that a worker has ended."""
+        """Leave static pods and their mirrors to the caller. `changed` is called whenever a worker finishes."""
         self._static_changed = changed
 
     @property
@@ -71,7 +73,7 @@ class PodManager:
         return self._workers
 
     def wake(self, uid: str) -> None:
-        """Something happened to a pod in the runtime."""
+        """Trigger a sync of the pod."""
         worker = self._workers.get(uid)
         if worker is not None:
             worker.wake()
@@ -83,7 +85,7 @@ class PodManager:
     async def admit(self, pod: JsonObject) -> tuple[str, str] | None:
         node = self._registration.node()
         if node is not None and not admission.is_for(pod, node):
-            # The scheduler may have heard of a new label before this agent.
+            # The scheduler may have seen a new label before this kubelet has.
             node = await self._registration.fresh_node()
         if pressure.is_critical(pod):
             await self._make_room(pod, node)
@@ -93,18 +95,18 @@ class PodManager:
         return refused
 
     def holders(self) -> set[str] | None:
-        """Uids of the pods that run or are being judged; None while not all are known."""
+        """Return the UIDs of pods that are running or being admitted, or None until all pods are known."""
         if not self._known.is_set():
             return None
         return {uid for uid, each in self._workers.items() if each.has_object and not each.is_over and not each.ended}
 
     def fail(self, uid: str, reason: str, message: str) -> None:
-        """End a pod that the node has taken and cannot run after all."""
+        """Fail a pod that was admitted but cannot run after all."""
         if uid in self._workers:
             self._workers[uid].evict(Failure(reason, message))
 
     async def _make_room(self, pod: JsonObject, node: JsonObject | None) -> None:
-        """End others while resources are all that a critical pod lacks, and their end would help."""
+        """Preempt other pods for a critical pod, if it lacks only resources and preemption would free enough."""
         allocatable = with_extended(self._context.settings.allocatable, node)
         failure = Failure(preemption.REASON, preemption.MESSAGE, preemption.DISRUPTION)
         while lack := shortage(pod, others := self._others(pod), allocatable):
@@ -134,9 +136,10 @@ class PodManager:
         return admission.admit(pod, others, allocatable, node, settings.allowed_sysctls)
 
     def _others(self, pod: JsonObject) -> list[JsonObject]:
-        """Pods that the node has taken and that still run, as they were granted.
+        """Return the other admitted pods that still run, with their allocated resources.
 
-        As upstream, without those whose objects are gone: another may have been sent in their place already.
+        As upstream, pods whose objects are gone are excluded, because their replacements may already be scheduled
+        here.
         """
         return [
             worker.pod
@@ -145,7 +148,7 @@ class PodManager:
         ]
 
     def judge_resize(self, pod: JsonObject, granted: JsonObject) -> tuple[str, str] | None:
-        """(Deferred or Infeasible, message), or None when the node has what a running pod asks for."""
+        """Return (Deferred or Infeasible, message) if the node cannot fit the pod's resize, else None."""
         assignments = self._context.assignments
         if never := assignments.resize_refusal(pod, granted):
             return INFEASIBLE, never
@@ -154,7 +157,7 @@ class PodManager:
         return allocation.refusal(pod, granted, self._others(pod), allocatable)
 
     def retry_resizes(self) -> None:
-        """Room may have come: waiting resizes are looked at in upstream's order (`sortPendingResizes`)."""
+        """Retry pending resizes in upstream's order (`sortPendingResizes`), after resources may have been freed."""
         self._context.assignments.collect()
         waiting = [worker for worker in self._workers.values() if worker.resizer.pending is not None]
         for worker in sorted(waiting, key=_resize_rank):
@@ -164,7 +167,7 @@ class PodManager:
                 log.warning("a resize cannot be granted yet", pod=meta.key(worker.pod), error=error)
 
     async def run(self, relister: Relister, after: Callable[[], Awaitable[None]]) -> None:
-        """Until cancelled; the API's pods wait for `after`. Containers go on running, for the next agent."""
+        """Await `after`, then manage pods until cancelled. Containers keep running for the next kubelet to adopt."""
         try:
             await after()
             self._informer.add_handler(added=self._added, updated=self._updated, deleted=self._deleted)
@@ -180,7 +183,7 @@ class PodManager:
 
     @finish_despite_cancel
     async def _end_workers(self) -> None:
-        """When the calls to the runtime that are under way have ended."""
+        """Cancel all workers and wait up to `END_S` for their runtime calls to finish."""
         tasks = list(self._tasks.values())
         for task in tasks:
             task.cancel()
@@ -189,9 +192,9 @@ class PodManager:
                 await asyncio.shield(asyncio.gather(*tasks, return_exceptions=True))
 
     async def _clear(self, relister: Relister) -> None:
-        """End pods that run without an object, and remove what was left by others.
+        """Stop pods that run without an API object, and remove what deleted pods left behind.
 
-        The informer's first list may come from a server that lags: nothing is ended that the store still has.
+        The informer's first list may come from a lagging server, so a fresh list confirms that a pod is really gone.
         """
         if relister.error:
             return
@@ -226,7 +229,7 @@ class PodManager:
                 log.warning("what is left of a pod cannot be cleared", uid=uid, error=error)
 
     def end_orphan(self, sandbox: Sandbox) -> None:
-        """Unless a worker has its pod."""
+        """Terminate a sandbox's pod unless a worker already manages it."""
         if sandbox.uid not in self._workers:
             log.info("a pod runs that has no object; it is ended", pod=f"{sandbox.namespace}/{sandbox.name}")
             self.begin(_skeleton(sandbox.namespace, sandbox.name, sandbox.uid), has_object=False)
@@ -245,7 +248,7 @@ class PodManager:
     def _updated(self, old: JsonObject, pod: JsonObject) -> None:
         worker = self._workers.get(meta.uid(pod))
         if worker is not None and is_echo(old, pod):
-            # No reason for a pass. Where somebody else has written these fields, the reporter puts them right.
+            # Our own status write needs no sync. If another client wrote these fields, the reporter corrects them.
             worker.reporter.observed(pod)
         else:
             self._added(pod)
@@ -280,20 +283,20 @@ class PodManager:
     # For the HTTPS API
 
     async def wait_known(self) -> None:
-        """An agent that has just started does not know yet what runs here."""
+        """Wait until the first list of this node's pods has arrived."""
         await self._known.wait()
 
     async def active(self) -> Sequence[JsonObject]:
-        """Those that the node has taken and that are not over, as they run."""
+        """Return the admitted pods that have not finished, with their allocated resources."""
         await self._known.wait()
         return [worker.pod for worker in self._workers.values() if worker.has_object and worker.is_active]
 
     def list(self) -> list[JsonObject]:
-        """Every pod here, with its newest status."""
+        """Return every pod on this node, with its newest status."""
         return [worker.reporter.local for worker in self._workers.values() if not worker.ended]
 
     def get(self, namespace: str, name: str) -> JsonObject | None:
-        """The newest pod of that name; a deleted one that is still being ended gives way to its successor."""
+        """Return the newest pod with this name, preferring a successor to a deleted pod that is still terminating."""
         for worker in reversed(tuple(self._workers.values())):
             if not worker.ended and meta.namespace(worker.pod) == namespace and meta.name(worker.pod) == name:
                 return worker.reporter.local
@@ -301,14 +304,14 @@ class PodManager:
 
 
 def _resize_rank(worker: PodWorker) -> tuple[int, bool, str]:
-    """By priority, Guaranteed before Burstable, then who has waited longest."""
+    """Return the sort key: highest priority first, then Guaranteed before Burstable, then longest wait."""
     pod = worker.reporter.local
     since = str((conditions.get(pod, RESIZE_PENDING) or {}).get("lastTransitionTime") or "~")
     return -int(meta.spec(pod).get("priority") or 0), qos_class(pod) != GUARANTEED, since
 
 
 def _skeleton(namespace: str, name: str, uid: str) -> JsonObject:
-    """Enough of a pod to end what runs under its uid."""
+    """Return a minimal Pod object, sufficient to terminate what runs under this UID."""
     return {
         "apiVersion": "v1",
         "kind": "Pod",

@@ -1,7 +1,8 @@
-"""Which pods make room for a critical one that does not fit its node; pure (upstream pkg/kubelet/preemption).
+"""Pure functions that choose the pods to evict for a critical pod that does not fit (upstream
+pkg/kubelet/preemption).
 
-The scheduler preempts for the pods that it places. This is for those that come with their node's name, or that lost
-a race for the room.
+The scheduler preempts for the pods that it places. This covers pods created with a node name, and pods that lost a
+race for resources.
 """
 
 from __future__ import annotations
@@ -20,13 +21,13 @@ MESSAGE: Final = "Preempted in order to admit critical pod"
 DISRUPTION: Final = "Pod was preempted by Kubelet to accommodate a critical pod."
 
 Lack = Mapping[str, int]
-"""Nano units by resource."""
+"""The missing amount of each resource, in nano units."""
 
 
 def victims(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[str, str]) -> list[JsonObject] | None:
-    """Those of `others` that are to end; None when `pod` would not fit without all that may.
+    """Return the pods to evict, or None if `pod` would not fit even after evicting every candidate.
 
-    A class loses pods only for what all pods of the classes below it cannot free.
+    A QoS class loses pods only for what evicting all pods of the lower classes cannot free.
     """
     lack = _lack(pod, others, allocatable)
     lesser = [other for other in others if not is_critical(other) or _outranks(pod, other)]
@@ -50,14 +51,14 @@ def _lack(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[st
 
 
 def _without(lack: Lack, gone: Iterable[JsonObject]) -> Lack:
-    """What is still lacking when these have ended."""
+    """Return what is still missing after the pods in `gone` have ended."""
     pods = list(gone)
     left = {resource: nano - sum(_takes(pod, resource) for pod in pods) for resource, nano in lack.items()}
     return {resource: nano for resource, nano in left.items() if nano > 0}
 
 
 def _fewest(pods: Sequence[JsonObject], lack: Lack) -> list[JsonObject]:
-    """Again and again the one that leaves least to be freed; of equals, the smaller."""
+    """Greedily pick the pod that leaves the least missing until nothing is. Ties go to the smaller pod."""
 
     def rank(pod: JsonObject) -> tuple[float, int, int]:
         distance = sum((nano / lack[resource]) ** 2 for resource, nano in _without(lack, [pod]).items())
@@ -76,6 +77,6 @@ def _takes(pod: JsonObject, resource: str) -> int:
 
 
 def _outranks(pod: JsonObject, other: JsonObject) -> bool:
-    """A static pod has no priority unless its manifest gives the number."""
+    """Return whether `pod` has the higher priority. A static pod has none unless its manifest sets the number."""
     own, theirs = meta.spec(pod).get("priority"), meta.spec(other).get("priority")
     return own is not None and theirs is not None and own > theirs

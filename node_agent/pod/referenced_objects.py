@@ -1,7 +1,7 @@
-"""ConfigMaps, Secrets and service account tokens that this node's pods refer to.
+"""Provides the ConfigMaps, Secrets, PVCs and service account tokens that this node's pods refer to.
 
-Each referenced object is watched on its own, since a node may read no others (NodeRestriction); a change wakes the
-pods that use it. What no pod uses any more is dropped.
+Each object has its own watch, because a node may read only the objects that its pods use. A change triggers a sync of
+those pods. Objects that no pod uses any more are dropped.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ log = logs.get("node_agent.pod.referenced_objects")
 CLAIM = "persistentvolumeclaims"
 
 Key = tuple[str, str, str]
-"""(configmaps, secrets or persistentvolumeclaims, namespace, name)"""
+"""An object's (resource, namespace, name). The resource is configmaps, secrets or persistentvolumeclaims."""
 
 
 def references(pod: JsonObject) -> list[Key]:
-    """Every ConfigMap, Secret and claim that the pod names."""
+    """Return every ConfigMap, Secret and PVC that the pod refers to."""
     found: dict[Key, None] = {}
     namespace = meta.namespace(pod)
 
@@ -63,7 +63,7 @@ class _Watched:
     informer: AnyInformer
     task: asyncio.Task[None]
     users: dict[str, None] = field(default_factory=dict)
-    """Uids of pods."""
+    """The UIDs of the pods that use the object."""
 
 
 class ReferencedObjects:
@@ -74,8 +74,10 @@ class ReferencedObjects:
         changed: Callable[[str], None],
         labels: Callable[[], Mapping[str, str]],
     ) -> None:
-        """`follow` makes the informer of one object, by plural, namespace and name. `changed` gets the uid of a pod
-        that uses an object which changed; `labels` gives the node's."""
+        """Create the cache. `follow` builds the informer for one object from its plural, namespace and name.
+
+        `changed` is called with the UID of each pod that uses a changed object. `labels` returns the node's labels.
+        """
         self._labels = labels
         self._client = client
         self._follow = follow
@@ -84,7 +86,7 @@ class ReferencedObjects:
         self._held: dict[str, list[Key]] = {}
 
     def hold(self, pod: JsonObject) -> None:
-        """Keep what the pod refers to at hand."""
+        """Watch the objects that the pod refers to."""
         uid = meta.uid(pod)
         wanted = references(pod)
         for key in self._held.get(uid, []):
@@ -112,7 +114,10 @@ class ReferencedObjects:
         await asyncio.gather(*tasks, return_exceptions=True)
 
     async def get(self, kind: str, namespace: str, name: str) -> JsonObject | None:
-        """The newest known; asked for when no watch has it yet. None when it does not exist. Raises ApiError."""
+        """Return an object from its watch or else the API server, or None if it does not exist.
+
+        May raise ApiError.
+        """
         watched = self._watched.get((kind, namespace, name))
         if watched is not None and watched.informer.has_synced:
             found = watched.informer.get(f"{namespace}/{name}")

@@ -1,11 +1,10 @@
-"""Runs one pod: brings what runs to what its spec says, a step at a time.
+"""Reconciles one pod's sandbox and containers with its spec, a step at a time (upstream `SyncPod`).
 
-`PodWorker` calls `advance` in each pass of a pod that should run. What is to be done is computed anew from what the
-runtime shows (`actions.py`, pure), done, and computed again. Nothing is carried over as a list of steps: it would be
-wrong as soon as a container died, or after another agent had begun it.
+`PodWorker` calls `advance` in each sync of a pod that should run. The actions are computed from the runtime's state
+(`actions.py`), carried out, and computed again. No plan is carried over, because it would be wrong as soon as a
+container died or the kubelet restarted.
 
-So the fields here are no state of the pod. They are only about pace, how long to wait before something that failed is
-tried again, and a new agent begins without them.
+The fields here therefore hold no pod state, only retry and backoff timing, and a new kubelet starts without them.
 """
 
 from __future__ import annotations
@@ -35,7 +34,7 @@ from argosy.objects.types import JsonObject
 log = logs.get("node_agent.pod.runner")
 
 IDLE_S = 60.0
-"""A pod that needs nothing is looked at again after so long, should a notice have been lost."""
+"""The resync period of an idle pod, in case an event was lost."""
 RETRY_MIN_S = 0.5
 RETRY_MAX_S = 10.0
 QUIET_RETRIES = 4
@@ -48,23 +47,25 @@ class PodRunner:
         self._terminator = terminator
         self._starter = Starter(local.context)
         self._crashes = backoff.Backoff()
-        """By container name; a restart for a resize is no crash."""
+        """The crash backoff by container name. A restart for a resize does not count."""
         self._started: dict[str, float] = {}
-        """When, by container name: one of which the runtime knows nothing any more has crashed, too."""
+        """Start times by container name, so that a container that the runtime has lost also counts as crashed."""
         self._sandboxes = backoff.Backoff(RETRY_MIN_S, RETRY_MAX_S * 6)
-        """For those that were made and died: all but a pod's first one take the place of such a one."""
+        """The backoff for sandboxes that died. Every sandbox after a pod's first replaces a dead one."""
         self._sandbox_at = 0.0
-        """When the newest one was made."""
+        """When the newest sandbox was created."""
         self._sandbox_failures = 0
-        """In a row, of making one."""
+        """The number of consecutive failures to create a sandbox."""
         self._volume_failures = 0
-        """In a row, of setting volumes up."""
+        """The number of consecutive failures to set up volumes."""
 
     async def advance(self, seen: PodState) -> float:
-        """Seconds until the next pass, 0.0 when there is more to do. Raises RuntimeFailure, OSError."""
+        """Sync the pod and return the seconds until the next sync (0.0 if work remains). Raises RuntimeFailure or
+        OSError.
+        """
         local, context = self._local, self._context
         pod = local.pod
-        # Where no API server tells the node its range, the runtime may still have the one of before.
+        # With no API server to supply the pod CIDR, the runtime may still have the previous one.
         is_alone = meta.is_static(pod) and context.services() is None
         if not meta.spec(pod).get("hostNetwork") and not is_alone:
             missing = context.network_problem()
@@ -115,7 +116,7 @@ class PodRunner:
         return 0.0
 
     async def _give_devices_back(self, seen: PodState) -> None:
-        """Before the status says that the pod is over: others get its devices then. Raises ClaimError."""
+        """Unprepare a finished pod's claims before its terminal status frees the devices. May raise ClaimError."""
         local = self._local
         if self._context.claims.holds(local.uid):
             todo = compute_actions(local.pod, seen, self._health(seen))
@@ -133,7 +134,7 @@ class PodRunner:
         return min(RETRY_MAX_S, RETRY_MIN_S * 2.0 ** min(self._volume_failures - 1, 8))
 
     def _volume_complaint(self, error: VolumeError) -> str:
-        """Tell of it, unless it may pass by itself; gives what was said."""
+        """Record an event for a volume error and return its message, or "" if the error may still be transient."""
         self._volume_failures += 1
         if error.quiet and self._volume_failures <= QUIET_RETRIES:
             return ""
@@ -149,7 +150,10 @@ class PodRunner:
         return replace(health, resized=resized) if resized else health
 
     async def _carry_out(self, todo: PodActions, seen: PodState, log_directory: str) -> float | None:
-        """Seconds until what waits (back-off, a failed start) can go on, None when nothing waits."""
+        """Carry out the actions.
+
+        Return the seconds until a backoff or retry is due, or None if nothing is waiting.
+        """
         local = self._local
         if todo.reset:
             return await self._begin_anew(todo.reset, seen)
@@ -193,7 +197,9 @@ class PodRunner:
         return min(delays) if delays else None
 
     async def _begin_anew(self, containers: Sequence[ContainerStatus], seen: PodState) -> float | None:
-        """Remove all of them; the last one's exit asked for it, and pauses before it as if it started again alone."""
+        """Remove all containers for RestartAllContainers, after the crash backoff of the last one, which triggered
+        it.
+        """
         local, status = self._local, self._local.status
         source, now = containers[-1], self._context.host.clock.now()
         wait_s = self._crashes.wait_s(source.name, source.finished_at, now)
@@ -209,7 +215,7 @@ class PodRunner:
         status.update(seen, restarting=True)
         status.removed = ends_as_told(local.reporter.local)
         for container in containers:
-            # Its own log stays, for `logs --previous`; the one before it goes.
+            # Keep this attempt's log for `logs --previous`, and delete the one before.
             await self._remove(container, container.attempt - 1)
         status.waiting.clear()
         self._started.clear()
@@ -217,7 +223,7 @@ class PodRunner:
         return None
 
     async def _remove(self, container: ContainerStatus, log_attempt: int) -> None:
-        """A dead container, and the log of an attempt of it."""
+        """Remove a dead container and the log of the given attempt."""
         local = self._local
         await self._context.runtime.remove_container(container.id)
         self._context.files.forget_attempt(local.pod, container.name, log_attempt)
@@ -264,7 +270,7 @@ class PodRunner:
     async def _start(
         self, container: JsonObject, sandbox_id: str, config: SandboxConfig, seen: PodState
     ) -> float | None:
-        """Start one container unless its back-off runs; seconds to wait, or None when it was started."""
+        """Start a container unless it is in backoff. Return the seconds to wait, or None if it started."""
         local, name = self._local, container["name"]
         now = self._context.host.clock.now()
         latest = seen.latest(name)

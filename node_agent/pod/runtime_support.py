@@ -1,6 +1,7 @@
-"""What only newer runtimes can do for a pod: user namespaces and mounts that are read-only throughout.
+"""Pod features that need a newer runtime: user namespaces and recursive read-only mounts.
 
-An older runtime passes over the fields that it does not know, so it is asked first, and the pod refused by name.
+An older runtime silently ignores fields that it does not know, so support is checked first and the error names the
+feature.
 """
 
 from __future__ import annotations
@@ -17,7 +18,10 @@ from argosy.objects.types import JsonObject
 
 
 async def with_users(context: PodContext, pod: JsonObject, config: rt.SandboxConfig) -> rt.SandboxConfig:
-    """The sandbox in a user namespace, if the pod asks for one. Raises ConfigError, OSError, RuntimeFailure."""
+    """Add a user namespace to the sandbox config if the pod requests one.
+
+    Raises ConfigError if the runtime does not support it. OSError and RuntimeFailure propagate.
+    """
     if not has_own_users(pod):
         return config
     able = [item.name for item in (await context.runtime.health()).handlers if item.user_namespaces]
@@ -35,7 +39,10 @@ async def with_users(context: PodContext, pod: JsonObject, config: rt.SandboxCon
 async def fitted(
     context: PodContext, container: JsonObject, config: rt.ContainerConfig, sandbox: rt.SandboxConfig
 ) -> rt.ContainerConfig:
-    """The container in its sandbox's user namespace, with `recursiveReadOnly`. Raises ConfigError, RuntimeFailure."""
+    """Apply the sandbox's user namespace and `recursiveReadOnly` to the config.
+
+    Raises ConfigError or RuntimeFailure.
+    """
     config = replace(config, security=replace(config.security, users=sandbox.security.users))
     asking = [entry for entry in container.get("volumeMounts") or () if asks_recursive(entry)]
     if not asking:

@@ -1,8 +1,8 @@
-"""An orderly stop of the node: its pods end within a bounded time, system pods last.
+"""Graceful node shutdown: terminates the node's pods within a bounded time, critical pods last.
 
-Upstream's graceful node shutdown (pkg/kubelet/nodeshutdown/nodeshutdown_manager.go), by its reasons and messages.
-Which pods are over, and which run again when the node does, is `ends_for_good`. `NodeAgent.shut_down` calls it when
-the node's PID 1 is told to end.
+The reasons and messages follow upstream (pkg/kubelet/nodeshutdown/nodeshutdown_manager.go). `ends_for_good` decides
+which pods fail and which restart with the node. `NodeAgent.shut_down` runs it when the node's PID 1 is signalled to
+stop.
 """
 
 from __future__ import annotations
@@ -28,26 +28,26 @@ REASON: Final = "Terminated"
 MESSAGE: Final = "Pod was terminated in response to imminent node shutdown."
 NOT_ADMITTED: Final = ("NodeShutdown", "Pod was rejected as the node is shutting down.")
 KILL_S: Final = 2.0
-"""After the grace period: for what did not end, to be killed and told of."""
+"""Extra time after the grace period to kill the remaining containers and report their status."""
 STAYING: Final = ("DaemonSet", "Node")
-"""Controllers whose pods belong to the node: elsewhere there are others."""
+"""Controller kinds whose pods are tied to their node and are not replaced elsewhere."""
 RECORD: Final = ("graceful_shutdown", "last")
-"""Kind and name of the last stop's times in a `Store`."""
+"""The kind and name under which a `Store` holds the times of the last shutdown."""
 
 log = logs.get("node_agent.pod.shutdown")
 
 
 @dataclass(frozen=True)
 class NodeStop:
-    """For a pod whose node is about to stop."""
+    """How to terminate a pod whose node is shutting down."""
 
     grace_s: int
     for_good: bool
-    """It has Failed; else it runs again when the node does."""
+    """Whether the pod is marked Failed. Otherwise it restarts with the node."""
 
 
 def recall_times(store: Store, metrics: AgentMetrics) -> None:
-    """Of the last stop: mostly it is the agent after it that is asked."""
+    """Load the last shutdown's times into the metrics, since it is usually the next kubelet that gets scraped."""
     kind, name = RECORD
     match store.load(kind).get(name):
         case {"start_s": int(start_s) | float(start_s), "end_s": int(end_s) | float(end_s)}:
@@ -55,7 +55,7 @@ def recall_times(store: Store, metrics: AgentMetrics) -> None:
 
 
 def note_times(store: Store, metrics: AgentMetrics, start_s: float, end_s: float = 0.0) -> None:
-    """A disk that fails does not hold up the stop."""
+    """Record the shutdown's times. A failed write is only logged, so that it does not block the shutdown."""
     metrics.shutdown_start_s, metrics.shutdown_end_s = start_s, end_s
     try:
         store.keep(*RECORD, {"start_s": start_s, "end_s": end_s})
@@ -64,7 +64,7 @@ def note_times(store: Store, metrics: AgentMetrics, start_s: float, end_s: float
 
 
 def periods(config: Config) -> tuple[float, float]:
-    """Seconds for pods, then for system pods. Raises ValueError."""
+    """Return the grace periods in seconds for regular and critical pods. Raises ValueError for invalid flags."""
     whole, critical = config.shutdown_grace_period, config.shutdown_grace_period_critical_pods
     whole_s = durations.parse_go(whole)
     critical_s = durations.parse_go(critical) if critical else whole_s / 3
@@ -76,10 +76,10 @@ def periods(config: Config) -> tuple[float, float]:
 
 
 def ends_for_good(pod: JsonObject, *, hands_over: bool) -> bool:
-    """Whether a pod that the node's stop ends has Failed, for its controller to replace it.
+    """Return whether a pod stopped by node shutdown is marked Failed, rather than restarting with the node.
 
-    Else it runs again when the node does. Nobody would replace a pod without a controller. Where the whole cluster
-    stops, `hands_over` is False: there is nobody to take over, and what can go on does.
+    Failing a pod lets its controller replace it; a pod without a controller would not be replaced. `hands_over` is
+    False when the whole cluster stops: no node can take over then, so pods restart in place where they can.
     """
     policy = meta.spec(pod).get("restartPolicy") or "Always"
     controller = meta.controller_of(pod)
@@ -89,7 +89,7 @@ def ends_for_good(pod: JsonObject, *, hands_over: bool) -> bool:
 
 
 async def end_pods(workers: Mapping[str, PodWorker], periods_s: tuple[float, float], *, hands_over: bool) -> None:
-    """Returns when they have ended, or their time is over. `periods_s` are for pods and for system pods."""
+    """Terminate regular pods, then critical ones, waiting for each group at most its entry in `periods_s`."""
     for period_s, is_critical in zip(periods_s, (False, True), strict=True):
         group = [worker for worker in workers.values() if _is_critical(worker.pod) == is_critical]
         ending = [

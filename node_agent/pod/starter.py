@@ -1,6 +1,7 @@
-"""Starts one container, or one sandbox: image, configuration, create, start, postStart (upstream `startContainer`).
+"""Builds sandbox configs and starts containers: pull, configure, create, start, postStart (upstream
+`startContainer`).
 
-Failures become a `StartError` with the reason that the container's waiting state shows.
+A failure becomes a `StartError` with the reason for the container's waiting state.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ POST_START_GRACE_S = 2
 
 
 class StartError(Exception):
-    """A container that did not start; `reason` is its waiting reason, `retry_s` when to try again."""
+    """A container failed to start. `reason` is its waiting reason, and `retry_s` the delay before a retry."""
 
     def __init__(self, reason: str, message: str, retry_s: float = RETRY_S) -> None:
         super().__init__(message)
@@ -66,7 +67,7 @@ class Starter:
         self._context = context
 
     async def sandbox_config(self, pod: JsonObject, attempt: int, log_directory: str) -> rt.SandboxConfig:
-        """Raises ConfigError, ApiError, OSError and RuntimeFailure."""
+        """Build the pod's sandbox config. Raises ConfigError, ApiError, OSError or RuntimeFailure on failure."""
         spec, settings = meta.spec(pod), self._context.settings
         host_network = bool(spec.get("hostNetwork"))
         ports = [
@@ -112,7 +113,10 @@ class Starter:
         return str(found.get("handler", ""))
 
     def surroundings(self, pod: JsonObject, pod_ips: Sequence[str]) -> Surroundings:
-        """Raises ConfigError before services were read once; a static pod does without."""
+        """Return the pod's surroundings.
+
+        Raises ConfigError until Services have been listed, except for static pods.
+        """
         settings = self._context.settings
         services = self._context.services()
         if services is None and not meta.is_static(pod):
@@ -123,7 +127,7 @@ class Starter:
     async def start(
         self, pod: JsonObject, container: JsonObject, sandbox_id: str, sandbox: rt.SandboxConfig, seen: PodState
     ) -> str:
-        """The new container's id, running. Raises StartError, and RuntimeFailure when the runtime is away."""
+        """Start a container and return its ID. Raises StartError, or RuntimeFailure if the runtime is unavailable."""
         path = field_path(pod, container)
         try:
             image = await self._context.images.ensure(pod, container, sandbox, path)
@@ -147,7 +151,8 @@ class Starter:
     async def _launch(
         self, pod: JsonObject, config: rt.ContainerConfig, sandbox_id: str, sandbox: rt.SandboxConfig, path: str
     ) -> str:
-        """A container that was created is started, whatever happens to its pod: it ends by a signal, as others do."""
+        """Create and start a container even if the sync is cancelled, so that it can be stopped by a signal as
+        usual."""
         runtime, step = self._context.runtime, "CreateContainerError"
         try:
             container_id = await runtime.create_container(sandbox_id, config, sandbox)
@@ -165,7 +170,10 @@ class Starter:
         return container_id
 
     async def _mount_images(self, pod: JsonObject, container: JsonObject, sandbox: rt.SandboxConfig) -> None:
-        """Fill the `image` volumes that a container mounts. Raises ImageError, StartError, RuntimeFailure."""
+        """Pull and mount the container's `image` volumes.
+
+        Raises ImageError, StartError or RuntimeFailure on failure.
+        """
         context = self._context
         mounted = {entry["name"] for entry in container.get("volumeMounts") or ()}
         for volume in meta.spec(pod).get("volumes") or ():
@@ -188,7 +196,7 @@ class Starter:
         self._context.recorder.event(pod, "Warning", reason, message, field_path=path)
 
     def _attempt(self, pod: JsonObject, container: JsonObject, seen: PodState) -> int:
-        """One more than the last, from the runtime, or the API server's memory and the logs when it forgot."""
+        """Return the next attempt number, based on the runtime, or else on the pod's status or the log files."""
         latest = seen.latest(container["name"])
         if latest is not None:
             return restart_count(latest) + 1

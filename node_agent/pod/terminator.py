@@ -1,14 +1,13 @@
-"""Ends one pod: all that runs, then what the node has of it, then its object.
+"""Terminates one pod: stops its containers, removes its resources from the node, then deletes its object.
 
-`PodWorker` decides that a pod ends, and why; here is how. `PodRunner` comes for `stop_all` only, when a sandbox is to
-be made anew. Every method may be cancelled and begun again: each looks at what is still there.
+`PodWorker` decides when and why a pod terminates; this module does it. `PodRunner` also uses it to stop or fail a
+pod. Every method is safe to cancel and repeat, because each looks at what still exists.
 
-What must hold, in this order:
-
-- the status says how containers ended before they are removed, as nobody could tell afterwards;
-- drivers have their devices back before the status says that the pod is over, as others get them then;
-- volumes are torn down when nothing runs that could write to them;
-- the object goes last: the scheduler gives the pod's room away with it, and a StatefulSet its name.
+The order matters:
+- the status records how containers exited before they are removed, as that is lost afterwards;
+- devices are unprepared before the status turns terminal, which frees them for other pods;
+- volumes are torn down only when nothing runs that could write to them;
+- the object goes last, because that frees the pod's resources in the scheduler and its name in a StatefulSet.
 """
 
 from __future__ import annotations
@@ -34,16 +33,17 @@ class PodTerminator:
         self._local = local
         self._context = local.context
         self._cleared = False
-        """Of a pod that is over, only dead containers and logs are left: later passes have nothing to do."""
+        """Whether only dead containers and logs remain of a finished pod, so that later syncs have nothing to do."""
         self._news = asyncio.Event()
-        """Something happened in the runtime. Apart from the worker's, which nobody looks at during a pass: here the
-        pass itself waits, for as long as containers take to end."""
+        """Set on runtime events. The worker's event is not checked during a sync, which here waits for containers to
+        stop.
+        """
 
     def wake(self) -> None:
         self._news.set()
 
     async def stop_all(self, seen: PodState, grace_s: int) -> None:
-        """Containers and sandboxes; readiness is told meanwhile. Raises RuntimeFailure."""
+        """Stop the containers and sandboxes, reporting readiness meanwhile. Raises RuntimeFailure on failure."""
         telling = background.spawn(self._tell_readiness(seen), f"readiness {self._local.uid}")
         try:
             await self._local.stopper.stop_all(self._local.pod, seen, grace_s)
@@ -52,8 +52,10 @@ class PodTerminator:
             await asyncio.gather(telling, return_exceptions=True)
 
     async def _tell_readiness(self, seen: PodState) -> None:
-        """A pod that ends serves until it says that it is not ready: where all of a Service's end, they still get
-        its traffic. Until cancelled."""
+        """Report the terminating pod's readiness until cancelled.
+
+        It serves until it turns unready, and still gets traffic if all of a Service's pods are terminating.
+        """
         local, probes = self._local, self._context.probes
         told = ready_as_told(local.reporter.local)
         while True:
@@ -69,7 +71,7 @@ class PodTerminator:
                 seen = await local.observer.look()
 
     async def fail(self, seen: PodState, failure: Failure, grace_s: int) -> None:
-        """End a pod that should run; it has Failed for good, its object stays."""
+        """Stop a pod and mark it Failed permanently. Its object remains."""
         local = self._local
         local.status.failure = failure
         await self.stop_all(seen, grace_s)
@@ -78,7 +80,8 @@ class PodTerminator:
         local.neighbours.retry_resizes()
 
     async def end_with_node(self, seen: PodState, stop: shutdown.NodeStop) -> None:
-        """Returns when the API server knows: soon nobody is left to tell it."""
+        """Stop the pod for a node shutdown and wait for its status to be written, since the kubelet is about to
+        exit."""
         local = self._local
         if local.stage is Stage.NEW:
             return
@@ -88,11 +91,12 @@ class PodTerminator:
         local.status.update(await local.observer.look(), terminal=stop.for_good)
         await local.reporter.written()
         if stop.for_good:
-            # Now, while their drivers still run: its successor on another node waits for them.
+            # Release the volumes while their drivers still run, as the replacement pod on another node waits for
+            # them.
             await self._context.volumes.release(local.uid, local.warn)
 
     async def clear(self, seen: PodState) -> None:
-        """A pod that is over and still an object keeps its dead containers and logs, and nothing else."""
+        """Remove everything but the dead containers and logs of a finished pod whose object still exists."""
         local = self._local
         if self._cleared:
             if self._context.assignments.health(local.uid):
@@ -113,7 +117,7 @@ class PodTerminator:
         self._cleared = True
 
     async def free_disk(self) -> None:
-        """Give up the dead containers and logs that `clear` has kept. Raises RuntimeFailure, OSError."""
+        """Remove the dead containers and logs that `clear` kept. Raises RuntimeFailure or OSError on failure."""
         local = self._local
         if not self._cleared or not local.observer.last.containers:
             return
@@ -123,7 +127,7 @@ class PodTerminator:
         await local.observer.look()
 
     async def remove(self) -> None:
-        """Nothing runs any more: tell the last status, clear the node, and let the object go."""
+        """Report a stopped pod's final status, remove it from the node, and delete its object."""
         local, context = self._local, self._context
         await context.claims.unprepare(local.uid)
         seen = await local.observer.look()

@@ -1,16 +1,15 @@
-"""One pod on this node: a task that looks at the pod, does what is next, and waits for news, pass by pass.
+"""The pod worker: one task per pod that syncs it and then waits for changes (upstream pkg/kubelet/pod_workers.go).
 
-`PodManager` makes a worker for each pod that it hears of or finds in the runtime, and tells it of changes. The worker
-decides what a pass is for: judging a new pod, running it (`PodRunner`), or ending it (`PodTerminator`). These two
-know nothing of the worker, and share with it what the node has of the pod (`LocalPod`).
+`PodManager` creates a worker for each pod from the API or found in the runtime, and notifies it of changes. The
+worker decides what a sync ("pass") does: admit a new pod, run it (`PodRunner`) or terminate it (`PodTerminator`).
+Those two know nothing of the worker, and share only `LocalPod` with it.
 
-Every pass looks at the runtime afresh, so nothing is lost with the process: a new agent finds the containers of the
-old one and goes on. A pass is a task of its own within the worker's, because it may wait for minutes, for an image or
-a grace period: whoever deletes the pod meanwhile, or gives it less time, interrupts it, and the next one begins at
-once. Calls to the runtime that are under way then still come to their end (`runtime/shield.py`).
+Every sync reads the runtime's state again, so a new kubelet adopts the old one's containers and carries on. A sync is
+a separate task, because it may wait minutes for an image or a grace period. Deleting the pod or shortening its grace
+period interrupts it, and the next sync starts at once. Runtime calls in flight still complete (`runtime/shield.py`).
 
-There is no shared queue with a number of workers, as controllers have it: one mount or call that hangs would take a
-worker from all other pods. Here it holds up its own pod only.
+Unlike in controllers, there is no shared queue with a fixed pool of workers, so a hung mount or call blocks only its
+own pod.
 """
 
 from __future__ import annotations
@@ -39,21 +38,21 @@ from argosy.tasks import background
 log = logs.get("node_agent.pod.worker")
 
 TOLD_AFTER_S = 4 * RETRY_MIN_S
-"""A runtime that just starts again is not told of: the third failure is, once."""
+"""The retry delay at which a failure is reported (the third in a row), so that a runtime restart goes unreported."""
 EVICTION_GRACE_S = 1
 OVERDUE = Failure("DeadlineExceeded", "Pod was active on the node longer than the specified deadline")
 
 
 @dataclass(frozen=True)
 class Termination:
-    """For a pod whose object is being deleted, or is gone: everything of it ends."""
+    """The termination of a pod whose object is being deleted or is gone."""
 
     grace_s: int
 
 
 @dataclass(frozen=True)
 class Eviction:
-    """For a pod that the node cannot bear any longer: it has Failed, its object stays."""
+    """The eviction of a pod, which is marked Failed while its object remains."""
 
     failure: Failure
     grace_s: int
@@ -61,18 +60,18 @@ class Eviction:
 
 @dataclass
 class Pass:
-    """One that is under way."""
+    """A sync in progress."""
 
     task: asyncio.Task[float]
     termination: Termination | None
-    """What it began with; once that is another one, it is overtaken."""
+    """The termination that the sync started with. The sync is outdated once the current one differs."""
     stopped: bool = False
-    """It has ended all that ran: how long that might take does not matter any more."""
+    """Whether all containers have stopped, after which a change of grace period no longer matters."""
     interrupted: bool = False
-    """Tells its cancellation from that of the worker itself."""
+    """Distinguishes an interrupted sync from the cancellation of the worker itself."""
 
     def interrupt(self) -> None:
-        """It is overtaken by events: the next one begins at once."""
+        """Cancel this outdated sync, so that the next one starts at once."""
         self.interrupted = True
         self.task.cancel()
 
@@ -81,7 +80,7 @@ class PodWorker:
     def __init__(
         self, context: PodContext, neighbours: Neighbours, pod: JsonObject, *, has_object: bool = True
     ) -> None:
-        """A pod without an object was found in the runtime; it is only ended."""
+        """Create the worker. A pod without an object is an orphan found in the runtime, and is only terminated."""
         self._context = context
         self._neighbours = neighbours
         self._local = LocalPod(context, neighbours, pod)
@@ -92,26 +91,26 @@ class PodWorker:
         self._terminator = PodTerminator(self._local)
         self._runner = PodRunner(self._local, self._terminator)
         self.has_object = has_object
-        """The API still knows the pod; the scheduler counts no other."""
+        """Whether the pod still exists in the API. The scheduler counts only such pods."""
         self._eviction: Eviction | None = None
-        """Never taken back; the first one says why, and a later one may leave less time."""
+        """Never cleared. The first eviction sets the reason, and a later one can only shorten the grace period."""
         self._node_stop: shutdown.NodeStop | None = None
-        """Once set, it stays: the node comes back with another agent."""
+        """Never cleared, because the node comes back with a new kubelet."""
         self._stopped = asyncio.Event()
-        """All that the node's stop asks of the pod is done."""
+        """Set once the pod has been stopped for the node shutdown."""
         self._wake = asyncio.Event()
-        """There may be something to do. Cleared before a pass looks, so that what comes during it has one more."""
+        """Triggers a sync. It is cleared before each one, so that an event during a sync causes another."""
         self._pass_under_way: Pass | None = None
         self._steady = False
-        """The last pass came to its end: what runs is what it saw, and others may judge by that."""
+        """Whether the last sync completed, so that the state it observed can be relied on."""
         self._retry_s = RETRY_MIN_S
-        """The next pause after a pass that failed; shortest again once one has not."""
+        """The backoff after the next failed sync. A successful sync resets it."""
         if not has_object:
             self.reporter.stop_reporting()
 
     @property
     def pod(self) -> JsonObject:
-        """As it runs here: with the resources that it was granted, whatever it asks for by now."""
+        """The pod with its allocated resources, which may differ from those it currently requests."""
         return self._local.pod
 
     @property
@@ -120,26 +119,26 @@ class PodWorker:
 
     @property
     def is_active(self) -> bool:
-        """The node has taken it, and it is not over: its requests count."""
+        """Whether the pod is admitted and not finished, so that its requests count."""
         return self._local.stage is Stage.ACCEPTED and not self._local.is_over
 
     @property
     def is_over(self) -> bool:
-        """It has Succeeded or Failed."""
+        """Whether the pod has Succeeded or Failed."""
         return self._local.is_over
 
     @property
     def grace_s(self) -> int:
         return self._local.grace_s
 
-    # For others, who tell it what has changed
+    # Notifications from other components
 
     def update(self, pod: JsonObject) -> None:
         self.reporter.observed(pod)
         self._changed()
 
     def object_gone(self) -> None:
-        """The object was removed from the API: what still runs is ended."""
+        """Terminate the pod, because its object was removed from the API."""
         self.has_object = False
         self.reporter.stop_reporting()
         self._changed()
@@ -147,7 +146,7 @@ class PodWorker:
     def evict(
         self, failure: Failure, grace_s: int = EVICTION_GRACE_S, annotations: dict[str, str] | None = None
     ) -> None:
-        """The node cannot bear it any longer: it ends soon and has Failed. `annotations` are for its event."""
+        """Start evicting the pod, which will be marked Failed. `annotations` are added to the event."""
         before = self._eviction
         if before is None:
             self._context.recorder.event(
@@ -161,7 +160,7 @@ class PodWorker:
         self._changed()
 
     async def end_with_node(self, grace_s: int, *, for_good: bool) -> None:
-        """The node stops: returns when nothing of the pod runs, and the API server was told."""
+        """Stop the pod for a node shutdown, and wait until that is done and its status is written."""
         self._node_stop = shutdown.NodeStop(grace_s, for_good)
         if self._pass_under_way is not None:
             self._pass_under_way.interrupt()
@@ -169,11 +168,13 @@ class PodWorker:
         await self._stopped.wait()
 
     async def free_disk(self) -> None:
-        """The node is short of disk: a pod that is over keeps nothing. Raises RuntimeFailure, OSError."""
+        """Remove a finished pod's containers and logs under disk pressure. Raises RuntimeFailure or OSError on
+        failure.
+        """
         await self._terminator.free_disk()
 
     def has_started(self, states: Mapping[str, object]) -> bool:
-        """Whether a list of the runtime's only shows what the last pass has left running, which is no news."""
+        """Return whether a relist shows exactly what the last sync left running, so that no sync is needed."""
         if not self._steady or self._termination() or meta.status(self.reporter.local).get("phase") != "Running":
             return False
         seen = self.observer.last
@@ -185,7 +186,7 @@ class PodWorker:
         self._terminator.wake()
 
     def reconsider(self) -> None:
-        """Another pod gave something back: a resize that waits may have room now. Raises OSError."""
+        """Retry a pending resize after another pod released resources. Raises OSError if checkpointing fails."""
         if self._pass_under_way is None and self._steady and self._termination() is None and self.is_active:
             self.resizer.consider(self.reporter.pod, self.observer.last, self._neighbours.judge_resize)
         self._wake.set()
@@ -197,7 +198,10 @@ class PodWorker:
         self._wake.set()
 
     def _termination(self) -> Termination | None:
-        """None while the pod should run. A pod whose object is gone has the time that it was last told."""
+        """Return how to terminate the pod, or None if it should run.
+
+        A deleted pod keeps its last known grace period.
+        """
         if self.has_object and not meta.is_deleting(self.pod):
             return None
         grace_s = meta.metadata(self.pod).get("deletionGracePeriodSeconds")
@@ -208,10 +212,10 @@ class PodWorker:
                 grace_s = min(int(grace_s), hurry.grace_s)
         return Termination(max(1, int(grace_s)))
 
-    # Passes
+    # Syncs
 
     async def run(self) -> None:
-        """Until the pod has ended and its object is gone, or cancelled. No failure of a pass ends it."""
+        """Sync the pod until it has been removed or the task is cancelled. Failed syncs are retried."""
         reporting = background.keep_running(self.reporter.run, f"status {self.uid}")
         try:
             while True:
@@ -233,7 +237,7 @@ class PodWorker:
             await asyncio.gather(reporting, return_exceptions=True)
 
     async def _guarded_pass(self) -> float:
-        """Seconds until the next pass without a wake-up."""
+        """Run one sync, handling its errors, and return the seconds until the next is due."""
         termination = self._termination()
         task = asyncio.get_running_loop().create_task(self._pass(termination), name=f"pod {self.uid}")
         under_way = self._pass_under_way = Pass(task, termination)
@@ -275,8 +279,10 @@ class PodWorker:
             self._local.warn("FailedSync", message)
 
     async def _pass(self, termination: Termination | None) -> float:
-        """What comes first wins: a deletion over what is over already, that over the node's stop, and all over
-        running."""
+        """Sync the pod once.
+
+        Deletion takes precedence, then cleanup of a finished pod, node shutdown, and running.
+        """
         local, seen = self._local, await self.observer.look()
         if termination is not None:
             await self._terminate(seen, termination.grace_s)
@@ -309,7 +315,7 @@ class PodWorker:
         return delay_s if overdue_s is None else min(delay_s, overdue_s)
 
     def _overdue_s(self) -> float | None:
-        """Seconds left of activeDeadlineSeconds."""
+        """Return the seconds left until activeDeadlineSeconds, or None if no deadline applies."""
         deadline_s = meta.spec(self.pod).get("activeDeadlineSeconds")
         started = meta.status(self.reporter.local).get("startTime")
         if deadline_s is None or not started:

@@ -1,4 +1,4 @@
-"""The containers of a pod's spec: which there are, of what kind, and how events name them."""
+"""Helpers that list, classify and find the containers in a pod's spec."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ def all_containers(pod: JsonObject) -> list[JsonObject]:
 
 
 def named_containers(pod: JsonObject) -> list[JsonObject]:
-    """Ephemeral ones too, which have no part in the pod's resources."""
+    """Return all containers, including ephemeral ones, which do not count towards the pod's resources."""
     return [*all_containers(pod), *(meta.spec(pod).get("ephemeralContainers") or [])]
 
 
 def is_sidecar(container: JsonObject) -> bool:
-    """An init container with restartPolicy Always."""
+    """Return whether an init container is a sidecar, that is, has restartPolicy Always."""
     return container.get("restartPolicy") == "Always"
 
 
@@ -26,7 +26,7 @@ def find_container(pod: JsonObject, name: str) -> JsonObject | None:
 
 
 def field_path(pod: JsonObject, container: JsonObject) -> str:
-    """Where the container stands in the pod, for events."""
+    """Return the container's field path for events, such as `spec.containers{app}`."""
     for field in ("containers", "initContainers", "ephemeralContainers"):
         if any(item["name"] == container["name"] for item in meta.spec(pod).get(field) or []):
             return f"spec.{field}{{{container['name']}}}"

@@ -1,4 +1,6 @@
-"""What a pod's resolv.conf, hostname and hosts file say; pure (upstream pkg/kubelet/network/dns, kubelet_pods)."""
+"""Computes a pod's resolv.conf, hostname and hosts file, without I/O (upstream pkg/kubelet/network/dns,
+kubelet_pods).
+"""
 
 from __future__ import annotations
 
@@ -11,9 +13,9 @@ from argosy.objects.types import JsonObject
 MAX_SERVERS = 3
 MAX_SEARCHES = 32
 MAX_SEARCH_CHARS = 2048
-"""Of all of them, with the spaces between."""
+"""The maximum length of the whole search list, including spaces."""
 MAX_DOMAIN_CHARS = 253
-"""Some resolvers end their process over a longer one."""
+"""The maximum length of a search domain. Some resolvers abort the process on a longer one."""
 MAX_HOSTNAME_CHARS = 63
 HOSTS_HEADER = "# Kubernetes-managed hosts file.\n"
 HOST_NETWORK_HEADER = "# Kubernetes-managed hosts file (host network).\n"
@@ -37,7 +39,7 @@ def parse_resolv_conf(text: str) -> Dns:
 
 
 def pod_dns(pod: JsonObject, node: Dns, cluster_dns: Sequence[str], cluster_domain: str) -> tuple[Dns, list[str]]:
-    """resolv.conf by dnsPolicy, with dnsConfig merged in; and what had to be left out of it, for events."""
+    """Return the pod's resolver config from dnsPolicy and dnsConfig, and event messages for any omitted entries."""
     spec = meta.spec(pod)
     policy = spec.get("dnsPolicy") or "ClusterFirst"
     if policy == "ClusterFirst" and spec.get("hostNetwork"):
@@ -78,7 +80,7 @@ def _omissions(found: Dns, servers: int, searches: int) -> Iterator[str]:
 
 
 def _within_limits(searches: Iterable[str]) -> tuple[str, ...]:
-    """As many as a resolv.conf can hold."""
+    """Return as many search domains as fit within resolv.conf's limits."""
     found = [domain for domain in list(searches)[:MAX_SEARCHES] if len(domain) <= MAX_DOMAIN_CHARS]
     while len(" ".join(found)) > MAX_SEARCH_CHARS:
         found.pop()
@@ -91,7 +93,7 @@ def _option(text: str) -> tuple[str, str]:
 
 
 def hostname(pod: JsonObject) -> str:
-    """What the pod takes for its name; `hostnameOverride` replaces the domain too, but changes no DNS record."""
+    """Return the pod's hostname. `hostnameOverride` also replaces the domain, but changes no DNS record."""
     spec = meta.spec(pod)
     return str(spec.get("hostnameOverride") or spec.get("hostname") or meta.name(pod))[:MAX_HOSTNAME_CHARS].rstrip(
         "-."
@@ -99,7 +101,7 @@ def hostname(pod: JsonObject) -> str:
 
 
 def domain_name(pod: JsonObject, cluster_domain: str) -> str:
-    """The fully qualified name's part after the host name; empty without a subdomain."""
+    """Return the domain part of the pod's FQDN, or "" if it has no subdomain."""
     subdomain = "" if meta.spec(pod).get("hostnameOverride") else meta.spec(pod).get("subdomain")
     return f"{subdomain}.{meta.namespace(pod)}.svc.{cluster_domain}" if subdomain else ""
 
@@ -112,7 +114,7 @@ def sandbox_hostname(pod: JsonObject, cluster_domain: str) -> str:
 
 
 def hosts_file(pod: JsonObject, pod_ips: Sequence[str], cluster_domain: str, node_hosts: str) -> str:
-    """/etc/hosts of the pod's containers; with host network the node's own, with the aliases added."""
+    """Return the pod's /etc/hosts. A host-network pod gets the node's file plus its hostAliases."""
     aliases = _aliases(meta.spec(pod).get("hostAliases") or [])
     if meta.spec(pod).get("hostNetwork"):
         return HOST_NETWORK_HEADER + node_hosts + aliases

@@ -1,7 +1,7 @@
-"""Reads one variable of a file that a container wrote for others, `NAME='value'` on a line; pure.
+"""Parses the env files that `fileKeyRef` reads, with one `NAME='value'` per line.
 
-A small part of what a shell understands, as upstream's `ParseEnv` (pkg/kubelet/util/env): values stand in single
-quotes, may have more than one line, and mean themselves.
+The syntax is a small subset of the shell's, as in upstream's `ParseEnv` (pkg/kubelet/util/env): values are
+single-quoted, may span lines, and are taken literally.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ BLANKS = " \t"
 
 
 def read_variable(text: str, name: str) -> str | None:
-    """The first value of that name; None when there is none. Raises ValueError for a broken line before it."""
+    """Return the first value of `name`, or None. Raises ValueError if a line up to that point is malformed."""
     lines = [line.removesuffix("\r") for line in text.split("\n")]
     index = 0
     while index < len(lines):
@@ -25,7 +25,7 @@ def read_variable(text: str, name: str) -> str | None:
             raise _broken(first, "empty variable name")
         if found != found.rstrip(BLANKS):
             raise _broken(first, "whitespace before '=' is not allowed")
-        if value.startswith(tuple(BLANKS)):  # as in a shell, that is an empty value
+        if value.startswith(tuple(BLANKS)):  # As in a shell, this is an empty value.
             if found == name:
                 return ""
             continue

@@ -1,7 +1,7 @@
-"""A container's environment: literal values with $(VAR), ConfigMaps, Secrets, fields, resources and services.
+"""Builds a container's environment from literals with $(VAR), ConfigMaps, Secrets, fields, resources and Services.
 
-Everything that must be fetched comes in as look-up functions, so that it is testable without a cluster; used when a
-container is made (upstream pkg/kubelet `makeEnvironmentVariables`).
+Objects are fetched through lookup functions, so that this can be tested without a cluster. Upstream: pkg/kubelet
+`makeEnvironmentVariables`.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ SECRET = "secrets"  # noqa: S105  # a resource's name
 RUNTIME_CLASS = "runtimeclasses"
 
 Lookup = Callable[[str, str, str], Awaitable[JsonObject | None]]
-"""(CONFIG_MAP, SECRET or RUNTIME_CLASS, namespace, name); None when there is no such object. Raises ApiError."""
+"""Fetches an object by (resource, namespace, name), or returns None if it does not exist. May raise ApiError."""
 
 
 FileReader = Callable[[str, str], bytes | None]
-"""(volume, path) of a file in one of the pod's volumes; None when there is none. Raises ConfigError."""
+"""Reads a file by (volume, path), or returns None if it does not exist. May raise ConfigError."""
 
 
 def no_files(volume: str, path: str) -> bytes | None:
@@ -38,13 +38,13 @@ class ConfigError(Exception):
 
 @dataclass(frozen=True)
 class Surroundings:
-    """What a container may learn of the pod's place."""
+    """The facts about a pod's node and network that can be exposed to its containers."""
 
     pod_ips: Sequence[str]
     host_ips: Sequence[str]
     allocatable: Mapping[str, str]
     services: Sequence[JsonObject]
-    """Of the pod's namespace, and default/kubernetes."""
+    """The Services to choose from. A pod sees those of its namespace, and default/kubernetes."""
 
 
 def expand(text: str, values: Mapping[str, str]) -> str:
@@ -70,7 +70,7 @@ def expand(text: str, values: Mapping[str, str]) -> str:
 
 
 def data_of(obj: JsonObject, secret: bool) -> dict[str, bytes]:
-    """Keys and contents of a ConfigMap or Secret. Raises ConfigError on broken base64."""
+    """Return the decoded data of a ConfigMap or Secret. Raises ConfigError on invalid base64."""
     try:
         result: dict[str, bytes] = {}
         if secret:
@@ -87,7 +87,7 @@ def data_of(obj: JsonObject, secret: bool) -> dict[str, bytes]:
 
 
 def service_variables(services: Iterable[JsonObject]) -> dict[str, str]:
-    """Docker-link style variables of services with a cluster IP."""
+    """Return the Docker-link style variables for the Services that have a cluster IP."""
     result: dict[str, str] = {}
     for service in services:
         spec = meta.spec(service)
@@ -118,7 +118,9 @@ def service_variables(services: Iterable[JsonObject]) -> dict[str, str]:
 async def environment(
     pod: JsonObject, container: JsonObject, around: Surroundings, lookup: Lookup, files: FileReader = no_files
 ) -> list[tuple[str, str]]:
-    """The variables in order. Raises ConfigError, and ApiError when a look-up fails."""
+    """Return the container's variables in order. Raises ConfigError for a bad reference, or ApiError if a lookup
+    fails.
+    """
     linked = meta.spec(pod).get("enableServiceLinks", True)
     visible = [
         service
@@ -174,7 +176,7 @@ async def _value(
     lookup: Lookup,
     values: Mapping[str, str],
 ) -> str | None:
-    """None when an optional key is missing."""
+    """Return the variable's value, or None if an optional key is missing."""
     source = variable.get("valueFrom")
     if not source:
         return expand(str(variable.get("value") or ""), values)

@@ -1,4 +1,4 @@
-"""Downward API: a pod's own fields and its containers' resources as text; pure (upstream pkg/fieldpath)."""
+"""The downward API: renders a pod's fields and its containers' resources as text (upstream pkg/fieldpath)."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ _SUBSCRIPT = re.compile(r"(metadata\.(?:labels|annotations))\['(.*)'\]")
 
 
 class FieldError(Exception):
-    """The reference names nothing that a pod can tell; the message says what."""
+    """A downward API reference names an unsupported field or resource, or an unknown container."""
 
 
 def field_value(pod: JsonObject, path: str, pod_ips: Sequence[str], host_ips: Sequence[str]) -> str:
-    """The value of a fieldRef. Raises FieldError."""
+    """Return the value of a fieldRef. Raises FieldError if the path is unsupported."""
     subscript = _SUBSCRIPT.fullmatch(path)
     if subscript:
         values = meta.labels(pod) if subscript[1].endswith("labels") else meta.annotations(pod)
@@ -44,7 +44,7 @@ def field_value(pod: JsonObject, path: str, pod_ips: Sequence[str], host_ips: Se
 
 
 def format_map(values: Mapping[str, str]) -> str:
-    """Labels or annotations as a downward API file has them: `key="escaped value"`, sorted."""
+    """Format labels or annotations for a downward API file, as sorted `key="escaped value"` lines."""
     return "\n".join(f"{key}={_quote(value)}" for key, value in sorted(values.items()))
 
 
@@ -56,8 +56,10 @@ def _quote(text: str) -> str:
 def resource_value(
     pod: JsonObject, reference: JsonObject, default_container: str, allocatable: Mapping[str, str]
 ) -> str:
-    """The value of a resourceFieldRef, rounded up to its divisor; absent limits are the pod's, or
-    the node's. Raises FieldError."""
+    """Return the value of a resourceFieldRef in units of its divisor, rounded up.
+
+    A missing limit defaults to the pod's, then to the node's allocatable. Raises FieldError for a bad reference.
+    """
     name = str(reference.get("containerName") or default_container)
     container = next((item for item in all_containers(pod) if item["name"] == name), None)
     if container is None:

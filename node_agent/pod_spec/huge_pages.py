@@ -1,4 +1,4 @@
-"""Huge pages as resources, `hugepages-2Mi`: their sizes, and what a container or a volume gets of them; pure."""
+"""Pure functions for huge page resources such as `hugepages-2Mi`: page sizes, container limits and volume media."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ MEDIUM: Final = "HugePages"
 
 
 def page_bytes(resource: str) -> int:
-    """0 for any other resource."""
+    """Return the page size of a huge pages resource, or 0 for any other resource."""
     try:
         return max(0, quantity.value(resource.removeprefix(PREFIX))) if resource.startswith(PREFIX) else 0
     except ValueError:
@@ -26,13 +26,13 @@ def resource_name(size_bytes: int) -> str:
 
 
 def kernel_name(size_bytes: int) -> str:
-    """`2MB`, as control groups and runtimes call the size."""
+    """Return the page size as cgroups and runtimes name it, such as `2MB`."""
     unit, shift = next(each for each in (("GB", 30), ("MB", 20), ("KB", 10), ("B", 0)) if size_bytes >> each[1])
     return f"{size_bytes >> shift}{unit}"
 
 
 def _amounts(holder: JsonObject) -> dict[int, int]:
-    """Bytes by page size; requests and limits of huge pages are equal."""
+    """Return the requested bytes by page size. Requests and limits of huge pages are always equal."""
     resources = holder.get("resources") or {}
     amounts = {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
     return {size: quantity.value(text) for name, text in amounts.items() if (size := page_bytes(name))}
@@ -41,8 +41,8 @@ def _amounts(holder: JsonObject) -> dict[int, int]:
 def container_limits(
     pod: JsonObject, container: JsonObject, allocatable: Mapping[str, str]
 ) -> tuple[tuple[str, int], ...]:
-    """Bytes by the kernel's name for each size that the node has pages of: its own limit, or the pod's, or none at
-    all."""
+    """Return (kernel name, limit in bytes) for each page size on the node: the container's, else the pod's, else
+    0."""
     asked = {**_amounts(meta.spec(pod)), **_amounts(container)}
     sizes = [size for name, text in allocatable.items() if (size := page_bytes(name)) and quantity.value(text)]
     return tuple((kernel_name(size), asked.get(size, 0)) for size in sizes)
@@ -53,7 +53,7 @@ def is_medium(medium: str) -> bool:
 
 
 def medium_page_bytes(pod: JsonObject, medium: str) -> int:
-    """The size of an emptyDir's pages, which the pod has to ask for. Raises ValueError in upstream's words."""
+    """Return an emptyDir's page size. Raises ValueError unless the pod requests exactly one matching size."""
     sizes = {size for holder in (meta.spec(pod), *all_containers(pod)) for size in _amounts(holder)}
     if medium != MEDIUM:
         sizes &= {page_bytes(PREFIX + medium.partition("-")[2])}

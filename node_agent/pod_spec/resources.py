@@ -1,4 +1,4 @@
-"""From requests and limits to cgroup values and OOM score; pure (upstream pkg/kubelet/cm, qos)."""
+"""Pure functions that convert requests and limits to cgroup values and OOM scores (upstream pkg/kubelet/cm, qos)."""
 
 from __future__ import annotations
 
@@ -25,17 +25,17 @@ SYSTEM_CRITICAL_PRIORITY = 2_000_000_000
 
 @dataclass(frozen=True)
 class PodLimits:
-    """What a pod's own cgroup gets; 0 is no limit."""
+    """The settings of a pod's own cgroup. 0 means unlimited."""
 
     cpu_shares: int
     cpu_quota_us: int
     memory_limit_bytes: int
     huge_pages: tuple[tuple[str, int], ...] = ()
-    """Bytes by the kernel's name for the size of a page, of the sizes that the pod asks for."""
+    """The limits in bytes by kernel page size name, for the sizes that the pod requests."""
 
 
 def amount(container: JsonObject, which: str, resource: str) -> quantity.Quantity | None:
-    """`which` is requests or limits; absent requests are the limit, as the API server defaults them."""
+    """Return a container's request or limit (`which`). A missing request defaults to the limit, as in the API."""
     resources = container.get("resources") or {}
     values = resources.get(which) or {}
     if resource not in values and which == "requests":
@@ -44,13 +44,13 @@ def amount(container: JsonObject, which: str, resource: str) -> quantity.Quantit
 
 
 def limit_of(pod: JsonObject, container: JsonObject, resource: str) -> quantity.Quantity | None:
-    """A container's limit, or else that of its pod: programs size themselves by their own group."""
+    """Return the container's limit, or else the pod's, because programs size themselves by their own cgroup."""
     own = amount(container, "limits", resource)
     return own if own is not None and own.nano > 0 else amount(meta.spec(pod), "limits", resource)
 
 
 def pod_amount(pod: JsonObject, resource: str, which: str = "requests") -> int:
-    """Nano units of one resource at the pod's peak."""
+    """Return the pod's peak request or limit for a resource, in nano units."""
 
     def read(listed: Mapping[str, object]) -> dict[str, int]:
         return {resource: quantity.parse(listed[resource]).nano} if resource in listed else {}
@@ -77,12 +77,14 @@ def cpu_shares(milli: int) -> int:
 
 
 def cpu_quota_us(milli: int) -> int:
-    """0 for no limit."""
+    """Convert millicores to a CFS quota in microseconds, or 0 for no limit."""
     return max(MIN_QUOTA_US, milli * PERIOD_US // 1000) if milli > 0 else 0
 
 
 def oom_score(pod: JsonObject, container: JsonObject, node_memory_bytes: int) -> int:
-    """The more memory was asked for, the later a container's processes are killed; a sidecar's after its mains'."""
+    """Return the container's oom_score_adj. Larger memory requests are killed later, and sidecars no sooner than
+    mains.
+    """
     if int(meta.spec(pod).get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY:
         return GUARANTEED_OOM_SCORE
     qos = qos_class(pod)
@@ -103,7 +105,7 @@ def oom_score(pod: JsonObject, container: JsonObject, node_memory_bytes: int) ->
 
 
 def _unassigned_bytes(pod: JsonObject) -> int:
-    """A container's share of the memory that its pod asks for beyond what its containers do."""
+    """Return each container's share of the pod-level memory request that exceeds the containers' own."""
     spec = meta.spec(pod)
     own = ((spec.get("resources") or {}).get("requests") or {}).get("memory")
     if own is None:
@@ -127,7 +129,7 @@ def container_resources(pod: JsonObject, container: JsonObject, node_memory_byte
 
 
 def pod_limits(pod: JsonObject) -> PodLimits:
-    """A limit holds for the pod only when every container has one."""
+    """Return the pod's cgroup settings. A limit applies only if the pod sets it or every container has one."""
 
     def limited(resource: str) -> bool:
         if ((meta.spec(pod).get("resources") or {}).get("limits") or {}).get(resource) is not None:
@@ -150,18 +152,18 @@ def pod_limits(pod: JsonObject) -> PodLimits:
 
 
 def is_cluster_wide(resource: str, allocatable: Mapping[str, str]) -> bool:
-    """An extended one that the node does not offer: a scheduler's extender keeps count of it."""
+    """Return whether this is an extended resource that the node lacks, and so is tracked by a scheduler extender."""
     return resource not in allocatable and "/" in resource
 
 
 def _of_node(pod: JsonObject, resource: str) -> int:
-    """An extended resource for which the scheduler made a claim takes nothing of what the node offers."""
+    """Return the pod's request against the node, which is 0 for an extended resource backed by a ResourceClaim."""
     by_claim = any(mapping["resourceName"] == resource for mapping in claims.extended_mappings(pod))
     return 0 if by_claim else pod_amount(pod, resource)
 
 
 def shortage(pod: JsonObject, others: Iterable[JsonObject], allocatable: Mapping[str, str]) -> JsonObject | None:
-    """Why `pod` does not fit beside `others`: {"resource", "requested", "used", "capacity"}, or None."""
+    """Return {"resource", "requested", "used", "capacity"} if `pod` does not fit beside `others`, else None."""
     running = list(others)
     capacity = int(allocatable.get("pods", "110"))
     if len(running) + 1 > capacity:

@@ -1,4 +1,4 @@
-"""From pod and container security contexts to the runtime's; pure. What a node cannot give is refused by name."""
+"""Converts pod and container security contexts to the runtime's. Unsupported settings raise errors that name them."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ MASKED_PATHS = (
     "/sys/devices/virtual/powercap",
 )  # fmt: skip
 SECCOMP_ROOT = "/var/lib/kubelet/seccomp"
-"""Where upstream's nodes have profiles, and what installs them puts them."""
+"""Upstream's directory for seccomp profiles, which is where installers put them."""
 READONLY_PATHS = ("/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger")
 MAX_ID = (1 << 31) - 1
-"""Of users and groups, in the API."""
+"""The largest user or group ID that the API accepts."""
 APPARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 _NOTED_PROFILES = {"runtime/default": Profile.RUNTIME_DEFAULT, "unconfined": Profile.UNCONFINED}
 
 
 def namespaces(pod: JsonObject) -> tuple[Namespace, Namespace, Namespace]:
-    """(network, pid, ipc)"""
+    """Return the pod's (network, PID, IPC) namespace modes."""
     spec = meta.spec(pod)
     pid = Namespace.CONTAINER
     if spec.get("hostPID"):
@@ -51,7 +51,7 @@ def has_strict_groups(pod: JsonObject) -> bool:
 
 
 def asks_recursive(mount: JsonObject) -> bool:
-    """Whether what is mounted below a volume is to be read-only, too."""
+    """Return whether the mount requests that its submounts be read-only too."""
     return mount.get("recursiveReadOnly") in ("Enabled", "IfPossible")
 
 
@@ -71,7 +71,9 @@ def _profile(value: JsonObject | None, field: str) -> SecurityProfile | None:
 
 
 def apparmor(pod: JsonObject, container: JsonObject) -> SecurityProfile | None:
-    """By the container's field, else by the annotation that came before it, else by the pod's. Raises ConfigError."""
+    """Return the AppArmor profile from the container, its legacy annotation or the pod. Raises ConfigError if
+    invalid.
+    """
     own = (container.get("securityContext") or {}).get("appArmorProfile")
     noted = str(meta.annotations(pod).get(APPARMOR_ANNOTATION + container["name"], ""))
     if not own and noted.startswith("localhost/"):
@@ -82,7 +84,7 @@ def apparmor(pod: JsonObject, container: JsonObject) -> SecurityProfile | None:
 
 
 def needs_apparmor(pod: JsonObject) -> bool:
-    """Raises ConfigError."""
+    """Return whether any container has a confining AppArmor profile. Raises ConfigError if one is invalid."""
     profiles = [apparmor(pod, container) for container in named_containers(pod)]
     return any(profile is not None and profile.type is not Profile.UNCONFINED for profile in profiles)
 
@@ -99,7 +101,7 @@ def _selinux(options: JsonObject | None) -> SELinuxLabel | None:
 
 
 def sandbox_security(pod: JsonObject) -> Security:
-    """Raises ConfigError."""
+    """Return the sandbox's security settings. Raises ConfigError for unsupported ones."""
     context = meta.spec(pod).get("securityContext") or {}
     _refuse(context, "pod")
     network, pid, ipc = namespaces(pod)
@@ -113,7 +115,7 @@ def sandbox_security(pod: JsonObject) -> Security:
         run_as_group=context.get("runAsGroup"),
         supplemental_groups=tuple(groups),
         strict_groups=has_strict_groups(pod),
-        seccomp=SecurityProfile(Profile.RUNTIME_DEFAULT),  # of pause alone: the pod's own may forbid what starts it
+        seccomp=SecurityProfile(Profile.RUNTIME_DEFAULT),  # For pause only: the pod's might block its start.
         selinux=_selinux(context.get("seLinuxOptions")),
         network=network,
         pid=pid,
@@ -122,7 +124,10 @@ def sandbox_security(pod: JsonObject) -> Security:
 
 
 def container_security(pod: JsonObject, container: JsonObject, image: Image, masked: Sequence[str] = ()) -> Security:
-    """`masked`: this machine's further paths. Raises ConfigError, also when runAsNonRoot forbids the image's user."""
+    """Return a container's security settings. `masked` lists extra paths to hide on this machine.
+
+    Raises ConfigError for unsupported settings, or if runAsNonRoot forbids the user.
+    """
     outer = meta.spec(pod).get("securityContext") or {}
     inner = container.get("securityContext") or {}
     _refuse(inner, f"container {container['name']}")
@@ -168,7 +173,7 @@ def container_security(pod: JsonObject, container: JsonObject, image: Image, mas
 
 
 def share_target(security: Security, container: JsonObject, seen: PodState) -> Security:
-    """An ephemeral container may see the processes of the container that it is to debug. Raises ConfigError."""
+    """Put an ephemeral container in its target's PID namespace. Raises ConfigError if the target is missing."""
     name = container.get("targetContainerName")
     if not name:
         return security
@@ -186,7 +191,7 @@ def _check_non_root(pod: JsonObject, container: JsonObject, user: int | None, im
         return
     if image.uid == 0 or (image.uid is None and not image.username):
         raise ConfigError(f"container has runAsNonRoot and image will run as root {where}")
-    if image.uid is not None and not 0 < image.uid <= MAX_ID:  # a runtime may cut it to 32 bits, which can be root
+    if image.uid is not None and not 0 < image.uid <= MAX_ID:  # Truncated to 32 bits, it could be root.
         raise ConfigError(
             f"container has runAsNonRoot and image has an invalid user id ({image.uid}). "
             f"(Must be 1-({MAX_ID})) {where}"

@@ -1,6 +1,6 @@
-"""Which kernel settings a pod may have: those that belong to a namespace of its own and harm no neighbour; pure.
+"""Decides which sysctls a pod may set: those in its own namespaces that cannot harm other pods.
 
-Upstream's list and messages (pkg/kubelet/sysctl: safe_sysctls.go, allowlist.go). `pod/admission.py` asks.
+The list and messages follow upstream (pkg/kubelet/sysctl: safe_sysctls.go, allowlist.go). Used by `pod/admission.py`.
 """
 
 from __future__ import annotations
@@ -26,16 +26,16 @@ SAFE = {
     "net.ipv4.tcp_rmem": "net",
     "net.ipv4.tcp_wmem": "net",
 }
-"""Name to the namespace that it belongs to."""
+"""The safe sysctls, each with its namespace."""
 _NAMESPACED = {"kernel.sem": "ipc", "kernel.shm": "ipc", "kernel.msg": "ipc", "fs.mqueue.": "ipc", "net.": "net"}
-"""By the beginning of the name; upstream's namespaces.go."""
+"""The namespace of each sysctl name prefix, as in upstream's namespaces.go."""
 _PATTERN = re.compile(r"[a-z0-9](?:[-_a-z0-9]*[a-z0-9])?(?:[./][a-z0-9]+(?:[-_][a-z0-9]+)*)*(?:[._/]?\*)?")
 
 
 def allowlist(patterns: Iterable[str]) -> dict[str, str]:
-    """The safe ones, and those that a node's administrator allows: names, or beginnings followed by `*`.
+    """Return the safe sysctls plus the administrator's `patterns`, which are names or prefixes followed by `*`.
 
-    Raises ValueError for what is no such pattern, or would change the whole node.
+    Raises ValueError if a pattern is malformed or not namespaced.
     """
     result = dict(SAFE)
     for text in patterns:
@@ -54,13 +54,13 @@ def allowlist(patterns: Iterable[str]) -> dict[str, str]:
 
 
 def with_dots(name: str) -> str:
-    """`net/ipv4/conf/eth0.1/x` is another way to write it, in which dots belong to a part."""
+    """Convert a name with slashes, such as `net/ipv4/conf/eth0.1/x`, to dotted form by swapping dots and slashes."""
     first = next((char for char in name if char in "./"), ".")
     return name if first == "." else name.translate(str.maketrans("/.", "./"))
 
 
 def refusal(pod: JsonObject, allowed: Mapping[str, str]) -> str:
-    """Why the pod's sysctls are not allowed; empty when they are. `allowed` is an `allowlist`."""
+    """Return why the pod's sysctls are forbidden, or "" if they are allowed. `allowed` comes from `allowlist`."""
     spec = meta.spec(pod)
     shared = {"net": spec.get("hostNetwork"), "ipc": spec.get("hostIPC")}
     for sysctl in (spec.get("securityContext") or {}).get("sysctls") or []:

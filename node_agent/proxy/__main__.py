@@ -1,4 +1,4 @@
-"""`python -m argosy.node_agent.proxy`: Services, network policies and routes of one node, in its namespace."""
+"""`python -m argosy.node_agent.proxy` runs kube-proxy, network policies and routes in a node's network namespace."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ SYSCTLS: Final = {
     "net/ipv4/ip_forward": "1",
     "net/ipv4/conf/all/route_localnet": "1",
 }
-"""Of this network namespace. NodePorts on 127.0.0.1 need route_localnet; `iptables_rules` guards what it opens."""
+"""Sysctls for this network namespace. NodePorts on 127.0.0.1 need route_localnet, which `iptables_rules` guards."""
 BE_LIBERAL: Final = Path("/proc/sys/net/netfilter/nf_conntrack_tcp_be_liberal")
 
 
@@ -51,7 +51,7 @@ Mode = Iptables | Nftables
 
 
 def modes(config: Config) -> tuple[list[Mode], list[Mode]]:
-    """(what applies the rules, what may have left rules behind). Raises SystemExit for a mode that there is not."""
+    """Return the appliers of the chosen mode and of the other one. Raises SystemExit for an unknown mode."""
     iptables: list[Mode] = [Iptables(family) for family in config.families]
     nftables: list[Mode] = [Nftables(family) for family in config.families]
     if config.proxy_mode == "iptables":
@@ -64,7 +64,7 @@ def modes(config: Config) -> tuple[list[Mode], list[Mode]]:
 
 
 async def clear(others: list[Mode]) -> None:
-    """Rules of the other mode, from before a change of modes, would answer too."""
+    """Remove the other mode's rules, which would still handle traffic after a mode change."""
     for mode in others:
         try:
             await mode.remove()
@@ -84,7 +84,7 @@ def set_sysctls() -> None:
 
 
 def is_liberal() -> bool:
-    """Whether the machine's owner has connection tracking take TCP packets outside of their window."""
+    """Return whether conntrack is configured to accept out-of-window TCP packets."""
     try:
         return BE_LIBERAL.read_text().strip() != "0"
     except OSError:
@@ -148,7 +148,7 @@ async def main(config: Config) -> None:
                 enforcer,
                 NodeRoutes(config.node_name, host, client, routes, is_machine=config.own_machine, failed=warn),
             ]
-        # In one process: they share the node's network namespace, the API client, and the right to read other Nodes.
+        # These share a process because they need the same network namespace, API client and right to read Nodes.
         await until_signalled(together(*jobs))
 
 

@@ -1,10 +1,11 @@
-"""Which connection tracking entries a change of a service leaves behind, and forgetting them.
+"""Finds and deletes the conntrack entries that a Service change makes stale.
 
-A UDP flow has no end that the kernel could see: while a client keeps sending from one port, its entry leads to the
-endpoint chosen first, even when that is gone, and a flow that was sent before the service had endpoints stays
-unrouted. TCP connections to a dead endpoint end by themselves. But one that began before its address had rules, with
-an address that others route to this node, was forwarded as it came (mostly back to the router, and round and round),
-and all its further attempts follow its entry: it would never reach the service.
+A UDP flow has no end that the kernel can see. While a client keeps sending from one port, its entry points to the
+first endpoint even after that is gone, and a flow begun before the Service had endpoints stays unrouted.
+
+TCP connections to a dead endpoint end by themselves. But one begun to an external address before it had rules was
+forwarded untranslated (usually in a loop with the router), and its retransmissions follow that entry and never reach
+the Service.
 """
 
 from __future__ import annotations
@@ -19,21 +20,23 @@ from argosy.node_agent.proxy.service_ports import ServicePort
 log = logs.get("node_agent.proxy.conntrack")
 
 MAX_COMMANDS: Final = 512
-"""Where each takes a process, entries beyond are left to expire by themselves (30 to 120 s)."""
+"""The limit when each deletion needs its own process. Further entries expire by themselves (30 to 120 s)."""
 
 Deletion = tuple[str, ...]
 """Arguments of one `conntrack -D`."""
 
 
 def deletions(old: Iterable[ServicePort], new: Iterable[ServicePort]) -> list[Deletion]:
-    """What to forget when the ports of one service turn from `old` into `new`."""
+    """Return the deletions needed when one Service's ports change from `old` to `new`."""
     old, new = tuple(old), tuple(new)
     return [*_udp(old, new), *_lost_connections(old, new)]
 
 
 def _lost_connections(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[Deletion]:
-    """TCP connections in the making to addresses from outside that are new here. Those that already lead to an
-    endpoint answer from there (--reply-src), and stay."""
+    """Return deletions for pending TCP connections to new external addresses.
+
+    Connections already translated to an endpoint have a different --reply-src and are kept.
+    """
     before = {(ip, port.port) for port in old for ip in port.external_ips + port.load_balancer_ips}
     return [
         (*_start(port), "--orig-dst", ip, "--reply-src", ip, "--dport", str(port.port), "--state", "SYN_SENT")
@@ -64,7 +67,7 @@ def _udp(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[Deletio
 
 
 def _endpoints(port: ServicePort) -> set[tuple[str, int]]:
-    """With their port: a pod stays where it is when only the targetPort changes."""
+    """Return the serving (IP, port) pairs. The port matters because a targetPort change keeps the IP."""
     return {(endpoint.ip, endpoint.port) for endpoint in port.serving}
 
 
@@ -82,7 +85,7 @@ def _destinations(port: ServicePort) -> list[Deletion]:
 
 
 class Conntrack:
-    """Runs the deletions; without the `conntrack` tool it says so once and does nothing."""
+    """Deletes conntrack entries. Without the `conntrack` tool, it warns once and does nothing."""
 
     def __init__(self, prefix: Sequence[str] = ()) -> None:
         self._command = [*prefix, "conntrack"]
@@ -92,7 +95,7 @@ class Conntrack:
         try:
             await run([*self._command, "--load-file", "-"], "".join(" ".join(each) + "\n" for each in entries))
         except CommandError:
-            await self._one_by_one(entries)  # before conntrack 1.4.7
+            await self._one_by_one(entries)  # Needed before conntrack 1.4.7.
 
     async def _one_by_one(self, entries: Sequence[Deletion]) -> None:
         if len(entries) > MAX_COMMANDS:

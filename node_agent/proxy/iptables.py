@@ -1,8 +1,8 @@
-"""Applies rules with iptables, a change at a time (`--proxy-mode=iptables`).
+"""Applies Service rules incrementally with iptables (`--proxy-mode=iptables`).
 
-The Proxy calls `sync` with the services that changed; the first call, a failed one and a look every so often
-(`intact`) lead to `sync_all`. The backend is iptables-nft, or iptables-legacy where that is the machine's; both take
-the same input.
+The Proxy calls `sync` with the changed Services, and `sync_all` at first, after a failure, or when the periodic
+`intact` check fails. The backend is iptables-nft, or iptables-legacy if the machine has only that; both take the same
+input.
 """
 
 from __future__ import annotations
@@ -19,29 +19,29 @@ from argosy.node_agent.proxy.service_ports import Family, NodeFacts, ServicePort
 log = logs.get("node_agent.proxy.iptables")
 
 Services = Mapping[str, Sequence[ServicePort]]
-"""`namespace/name` to its ports, all families together."""
+"""The ports of all IP families, by Service `namespace/name`."""
 
 
 class Applier(Protocol):
-    """What makes the kernel follow."""
+    """Writes Service rules to the kernel."""
 
     async def sync_all(self, services: Services, node: NodeFacts) -> None:
-        """Write everything, and remove what does not belong. Raises CommandError."""
+        """Write all rules and remove stale ones. Raises CommandError on failure."""
 
     async def sync(self, changed: Services, node: NodeFacts) -> None:
-        """Write the services that changed (no ports: gone). Raises CommandError; then only `sync_all` helps."""
+        """Write the changed Services; no ports means deleted. After a CommandError, `sync_all` must be called."""
 
     async def intact(self) -> bool:
-        """Whether the rules still stand (somebody may have flushed them)."""
+        """Return whether the rules are still present, since another program may have flushed them."""
 
 
 class Iptables:
-    """One family's rules."""
+    """The iptables applier for one IP family."""
 
     def __init__(
         self, family: Family = "IPv4", prefix: Sequence[str] = (), which: Callable[[str], str | None] = shutil.which
     ) -> None:
-        """`prefix` runs the tools elsewhere (tests: `nsenter --net=…`)."""
+        """Create the applier. `prefix` is prepended to commands, such as `nsenter --net=…` in tests."""
         self._family: Final = family
         name = "iptables" if family == "IPv4" else "ip6tables"
         kind = "-nft" if which(f"{name}-nft-restore") else ""
@@ -75,7 +75,7 @@ class Iptables:
                 self._applied[key] = piece
 
     def rule_counts(self) -> dict[tuple[str, ...], float]:
-        """Of the rules in our chains, by family and table."""
+        """Return the number of rules in our chains, by family and table."""
         counts: dict[tuple[str, ...], float] = {(self._family, table): 0 for table in iptables_restore.TABLES}
         for shared in (self._frame, *(piece.lines for piece in self._applied.values())):
             for (table, _), rules in shared.items():
@@ -98,7 +98,7 @@ class Iptables:
         return not iptables_restore.missing_jumps(jumps, listed)
 
     async def remove(self) -> None:
-        """Take every rule of ours away."""
+        """Remove all of our rules."""
         saved = await run(self._save)
         text = iptables_restore.remove(iptables_rules.frame(self._family, NodeFacts("")), saved)
         if text:
@@ -110,7 +110,7 @@ class Iptables:
 
 
 class BothFamilies:
-    """The appliers of the cluster's IP families as one. A family that fails does not hold up the other."""
+    """Combines the appliers of the cluster's IP families. A failure in one does not block the other."""
 
     def __init__(self, appliers: Sequence[Applier]) -> None:
         self._appliers = appliers

@@ -1,7 +1,7 @@
-"""`iptables-restore --noflush` input, from fragments of rules: pure.
+"""Pure functions that turn rule fragments into `iptables-restore --noflush` input.
 
-A change writes only the chains and lines that differ. A full sync writes every chain, adds missing jumps and removes
-the chains of services that are gone, from what `iptables-save` says is there.
+A change writes only the chains and lines that differ. A full sync writes every chain, and uses `iptables-save` output
+to add missing jumps and remove the chains of deleted Services.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Final
 from argosy.node_agent.proxy.iptables_rules import EMPTY, OWNED_PREFIXES, Chain, Fragment, Frame, Jump, Lines
 
 TABLES: Final = ("filter", "nat")
-"""In the order in which they are committed: a refusal goes away before its chain is there, never after."""
+"""The tables in commit order, so that a reject rule is removed before its Service's chain appears."""
 
 
 @dataclass
@@ -36,7 +36,7 @@ class _Table:
 
 
 def change(pairs: Iterable[tuple[Fragment | None, Fragment | None]]) -> str:
-    """Input that turns the old fragments into the new ones; empty when nothing differs."""
+    """Return the input that turns the old fragments into the new ones, or "" if nothing differs."""
     tables = {name: _Table() for name in TABLES}
     for old, new in pairs:
         _change(tables, old or EMPTY, new or EMPTY)
@@ -59,7 +59,7 @@ def _change(tables: Mapping[str, _Table], old: Fragment, new: Fragment) -> None:
 
 
 def full(frame: Frame, fragments: Iterable[Fragment], saved: str) -> str:
-    """Input that makes everything as it should be, whatever was there. `saved` is `iptables-save` output."""
+    """Return the input that rewrites all rules, whatever was there. `saved` is `iptables-save` output."""
     tables = {name: _Table() for name in TABLES}
     shared: dict[Chain, list[str]] = {}
     for piece in fragments:
@@ -85,7 +85,7 @@ def missing_jumps(jumps: Iterable[Jump], saved: str) -> list[Jump]:
 
 
 def remove(frame: Frame, saved: str) -> str:
-    """Input that takes away every rule and chain of ours that is there (leaving the mode, shutting a node down)."""
+    """Return the input that removes all of our rules and chains, for a mode change or node shutdown."""
     tables = {name: _Table() for name in TABLES}
     present = saved_jumps(saved)
     for jump in frame.jumps:
@@ -110,7 +110,7 @@ def _text(tables: Mapping[str, _Table]) -> str:
 
 
 def saved_chains(saved: str) -> dict[str, Lines]:
-    """Chain names by table, from `iptables-save` output."""
+    """Return the chain names by table from `iptables-save` output."""
     result: dict[str, list[str]] = {}
     table = ""
     for line in saved.splitlines():
@@ -122,7 +122,7 @@ def saved_chains(saved: str) -> dict[str, Lines]:
 
 
 def saved_jumps(saved: str) -> set[tuple[str, str, str]]:
-    """(table, chain, essence) of each rule in the built-in chains."""
+    """Return (table, chain, normalized rule) for each rule outside the KUBE- chains."""
     result = set()
     table = ""
     for line in saved.splitlines():
@@ -135,7 +135,7 @@ def saved_jumps(saved: str) -> set[tuple[str, str, str]]:
 
 
 def _essence(rule: str) -> str:
-    """A jump without its comment, as `iptables-save` prints it back."""
+    """Strip a rule's comment and extra spaces, for comparison with `iptables-save` output."""
     words = rule.split('"')
     text = "".join(words[0::2]) if len(words) > 1 else rule
     return " ".join(text.replace("-m comment --comment", "").split())

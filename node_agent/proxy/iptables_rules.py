@@ -1,12 +1,12 @@
-"""The iptables rules of services: pure, from `ServicePort`s to chains.
+"""Pure functions that turn `ServicePort`s into iptables chains.
 
-The layout and the names are kube-proxy's (`pkg/proxy/iptables/proxier.go`), so that what people know of debugging
-it holds here. What one service needs is a `Fragment`: chains of its own, and lines in chains that all services
-share. The order of lines in a shared chain does not matter (they match different destinations), which is what makes
-a change cost only itself: `iptables_restore.py` turns the difference of two fragments into `iptables-restore` input.
+The layout and names are kube-proxy's (`pkg/proxy/iptables/proxier.go`), so the usual debugging knowledge applies. One
+Service's rules form a `Fragment`: its own chains, plus lines in shared chains. Those lines match different
+destinations, so their order does not matter and a change stays incremental: `iptables_restore.py` turns the
+difference of two fragments into `iptables-restore` input.
 
-Traffic runs: KUBE-SERVICES (address and port) → KUBE-EXT (from outside: masquerade, traffic policy) →
-KUBE-SVC or KUBE-SVL (choose an endpoint, anywhere or here) → KUBE-SEP (DNAT).
+Traffic passes KUBE-SERVICES (address and port) → KUBE-EXT (external: masquerade, traffic policy) → KUBE-SVC or
+KUBE-SVL (choose any or a local endpoint) → KUBE-SEP (DNAT).
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ FILTER_SERVICES: Final = ("filter", "KUBE-SERVICES")
 FILTER_EXTERNAL: Final = ("filter", "KUBE-EXTERNAL-SERVICES")
 FILTER_FIREWALL: Final = ("filter", "KUBE-PROXY-FIREWALL")
 OWNED_PREFIXES: Final = ("KUBE-SVC-", "KUBE-SVL-", "KUBE-SEP-", "KUBE-EXT-", "KUBE-FW-")
-"""Chains in nat whose names start so belong to a service; unknown ones are stale."""
+"""The name prefixes of per-Service nat chains. Unknown chains with these prefixes are stale."""
 
 Chain = tuple[str, str]
-"""(table, name)."""
+"""A chain's (table, name)."""
 Lines = tuple[str, ...]
 """Rules without their `-A CHAIN`."""
 
@@ -39,9 +39,9 @@ class Fragment:
     """What one service adds to the rules of a node."""
 
     chains: Mapping[str, Lines] = field(default_factory=dict)
-    """Chains in nat that are its own."""
+    """The Service's own chains in the nat table."""
     lines: Mapping[Chain, Lines] = field(default_factory=dict)
-    """Its lines in shared chains."""
+    """The Service's lines in shared chains."""
 
 
 EMPTY: Final = Fragment()
@@ -58,10 +58,10 @@ class Jump:
 
 @dataclass(frozen=True)
 class Frame:
-    """What stands independently of services."""
+    """The rules that exist regardless of Services."""
 
     chains: Mapping[Chain, Lines]
-    """Chains rewritten as a whole; shared chains start with these lines missing and end with them."""
+    """The chains that are rewritten whole. In shared chains, these lines come after those of the Services."""
     jumps: Sequence[Jump]
 
 
@@ -78,7 +78,7 @@ def endpoint_chain(port: ServicePort, endpoint: Endpoint) -> str:
 
 
 def frame(family: Family, node: NodeFacts) -> Frame:
-    """The chains and jumps that every node has."""
+    """Return the chains and jumps that every node has."""
     unused = '-m comment --comment "cluster IP or port that no service has" '
     mark = f"{MASQUERADE_MARK}/{MASQUERADE_MARK}"
     chains: dict[Chain, Lines] = {
@@ -114,8 +114,8 @@ def frame(family: Family, node: NodeFacts) -> Frame:
         Jump("filter", "FORWARD", '-m comment --comment "kubernetes forwarding rules" -j KUBE-FORWARD'),
         Jump("filter", "INPUT", '-m comment --comment "kubernetes health check service ports" -j KUBE-NODE-PORTS'),
         *(Jump("filter", builtin, new + portals + "-j KUBE-SERVICES") for builtin in ("FORWARD", "OUTPUT")),
-        # OUTPUT, unlike upstream's iptables mode but as its nftables mode: what this node itself sends to an address
-        # that is routed to this node would come back to it as a martian and be dropped, instead of being refused.
+        # OUTPUT is included as in upstream's nftables mode, though not its iptables mode. Otherwise the node's own
+        # packets to an address routed to it would return as martians and be dropped instead of rejected.
         *(
             Jump("filter", builtin, new + external + "-j KUBE-EXTERNAL-SERVICES")
             for builtin in ("INPUT", "FORWARD", "OUTPUT")
@@ -131,14 +131,14 @@ def frame(family: Family, node: NodeFacts) -> Frame:
 
 def _to_node_ports(family: Family, node: NodeFacts) -> Lines:
     note = '-m comment --comment "kubernetes service nodeports; NOTE: this must be the last rule in this chain" '
-    # Nothing like route_localnet carries IPv6 on from loopback: a connection would hang.
+    # IPv6 has no route_localnet, so a connection to loopback would hang.
     everywhere = "! -d ::1/128 " if family == "IPv6" else ""
     where = [f"-d {cidr} " for cidr in node.node_port_ranges(family)] or [everywhere]
     return tuple(f"{note}{each}-m addrtype --dst-type LOCAL -j KUBE-NODEPORTS" for each in where)
 
 
 def _martians(family: Family) -> Lines:
-    """With route_localnet (NodePorts on 127.0.0.1) the neighbours must not reach what listens on localhost."""
+    """Return the rule that keeps other hosts from reaching localhost, which route_localnet would allow."""
     if family == "IPv6":
         return ()
     return (
@@ -148,7 +148,7 @@ def _martians(family: Family) -> Lines:
 
 
 def fragment(ports: Sequence[ServicePort], node: NodeFacts) -> Fragment:
-    """The rules of one service (all its ports of one family)."""
+    """Return the rules for all of one Service's ports in one family."""
     writer = _Writer(node)
     for port in ports:
         writer.add(port)
@@ -197,7 +197,9 @@ class _Writer:
             self._endpoint(port, endpoint)
 
     def _refuse(self, port: ServicePort) -> None:
-        """REJECT where nobody could answer; DROP where only other nodes could (a load balancer tries them)."""
+        """Add REJECT rules if there are no endpoints, or DROP if only other nodes have some, so load balancers try
+        those.
+        """
         if not port.has_endpoints:
             verdict, reason = "REJECT", "has no endpoints"
         else:

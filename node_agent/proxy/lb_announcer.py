@@ -1,8 +1,8 @@
-"""Answering for load balancer addresses: the node that the controller named takes the address on its LAN.
+"""Assigns load balancer addresses to the LAN interface of the node that the controller chose.
 
-A taken address has a life of its own in the kernel, which each renewal of this node's lease extends: when the proxy
-hangs, dies, or is cut off from the API server, the kernel drops the address before the lease is over and the
-controller names another node (`argosy.objects.load_balancer`). A lease is kept only while there are load balancers.
+Each address has a kernel lifetime, which every renewal of this node's lease extends. If the proxy hangs, dies or
+loses the API server, the kernel drops the address before the lease expires and the controller picks another node
+(`argosy.objects.load_balancer`). The lease is kept only while load balancers exist.
 """
 
 from __future__ import annotations
@@ -32,14 +32,14 @@ log = logs.get("node_agent.proxy.lb_announcer")
 
 BALANCER_INDEX: Final = "balancer"
 ANY: Final = "*"
-"""Every Service that has to do with load balancers of ours is under this."""
+"""The index value shared by all Services that use our load balancers."""
 LABEL: Final = "lb"
-"""Of addresses, so that those of a proxy before this one are found: `ip` shows it as DEVICE:lb."""
+"""The address label, shown by `ip` as DEVICE:lb, by which a previous proxy's addresses are found."""
 LABEL_CHARS: Final = 15
 METRIC: Final = 184
-"""Marks those of IPv6, which have no labels."""
+"""The metric that marks our IPv6 addresses, which cannot have labels."""
 RENEWALS: Final = 4
-"""In the time of one lease."""
+"""The number of renewals per lease duration."""
 FIRST_TIMEOUT_S: Final = 1.0
 FIRST_RETRY_S: Final = 0.1
 MAX_DOUBLINGS: Final = 8
@@ -56,7 +56,7 @@ def by_balancer(service: JsonObject) -> Iterable[str]:
 
 
 def balancer_addresses(services: Iterable[JsonObject]) -> list[str]:
-    """Addresses of Services that name this node."""
+    """Return the sorted load balancer addresses of the Services."""
     return sorted({address for service in services for address in lb.addresses(service)})
 
 
@@ -65,7 +65,7 @@ def _alone(address: str) -> str:
 
 
 class LanAddresses:
-    """The addresses of this node's LAN device that are load balancers'."""
+    """Manages the load balancer addresses on this node's LAN interface."""
 
     def __init__(self, node_ip: str, run: Run = command.run) -> None:
         self._node_ip = node_ip
@@ -73,10 +73,10 @@ class LanAddresses:
         self._device = ""
 
     async def hold(self, addresses: Sequence[str], life_s: int) -> None:
-        """Take or keep them for `life_s`. Raises CommandError."""
+        """Add or refresh the addresses with a lifetime of `life_s`. Raises CommandError on failure."""
         device = await self._find()
         four = f"label {device}:{LABEL} valid_lft {life_s} preferred_lft {life_s}"
-        # Deprecated from the start, or the node would send from it; the lease has said that nobody else has it.
+        # Deprecate it at once, so that it is not used as a source. The lease makes duplicate detection unnecessary.
         six = f"metric {METRIC} nodad noprefixroute valid_lft {life_s} preferred_lft 0"
         lines = [
             f"addr replace {_alone(ip)} dev {device} {six if family_of(ip) == IPV6 else four}" for ip in addresses
@@ -85,7 +85,7 @@ class LanAddresses:
             await self._run(["ip", "-batch", "-"], "\n".join(lines) + "\n")
 
     async def drop(self, addresses: Sequence[str]) -> None:
-        """Raises CommandError."""
+        """Remove the addresses. Raises CommandError if any remains."""
         device = await self._find()
         lines = [f"addr del {_alone(ip)} dev {device}" for ip in addresses]
         if not lines:
@@ -93,12 +93,12 @@ class LanAddresses:
         try:
             await self._run(["ip", "-force", "-batch", "-"], "\n".join(lines) + "\n")
         except command.CommandError:
-            # Those whose life ended a moment ago are not there any more: all that counts is that none is.
+            # Some may have just expired. All that matters is that none remains.
             if await self.assigned_addresses() & set(addresses):
                 raise
 
     async def assigned_addresses(self) -> set[str]:
-        """Raises CommandError."""
+        """Return the load balancer addresses on the interface. Raises CommandError on failure."""
         device = await self._find()
         found = json.loads(await self._run(["ip", "-json", "addr", "show", "dev", device], "") or "[]")
         label = f"{device}:{LABEL}"
@@ -110,11 +110,11 @@ class LanAddresses:
         }
 
     async def announce(self, addresses: Sequence[str]) -> None:
-        """Neighbours and switches learn at once who answers now. Best effort."""
+        """Announce the addresses' new owner to neighbours and switches, on a best-effort basis."""
         floating.announce(await self._find(), addresses)
 
     async def _find(self) -> str:
-        """The device that has the node's own address."""
+        """Return the interface that has the node's own address."""
         if not self._device:
             found = json.loads(await self._run(["ip", "-json", "addr", "show"], "") or "[]")
             for link in found:
@@ -131,14 +131,14 @@ class LanAddresses:
 
 @dataclass(frozen=True)
 class NodeLease:
-    """By which the controller knows that a node lives."""
+    """The settings of the lease that shows the controller that a node is alive."""
 
     node: str
     duration_s: int
 
 
 class LoadBalancerAnnouncer:
-    """Keeps this node's addresses and its lease. `run` lasts until cancelled and leaves no address behind."""
+    """Maintains this node's addresses and lease until `run` is cancelled, then removes the addresses."""
 
     def __init__(
         self,
@@ -149,7 +149,7 @@ class LoadBalancerAnnouncer:
         nodes: Informer,
         addresses: LanAddresses,
     ) -> None:
-        """`services` gets an index; `nodes` holds this node."""
+        """Create the announcer. It adds an index to `services`; `nodes` must contain this node."""
         self._node = lease.node
         self._lease_s = lease.duration_s
         self._host = host
@@ -200,7 +200,7 @@ class LoadBalancerAnnouncer:
             self._changed(new)
 
     async def _step(self) -> None:
-        """Let go first; then the lease, which tells what is held; then take."""
+        """Release old addresses, then renew the lease, which lists the held ones, then add or refresh those."""
         if not self._is_needed():
             return
         names = balancer_addresses(self._services.by_index(BALANCER_INDEX, self._node))
@@ -210,7 +210,7 @@ class LoadBalancerAnnouncer:
         self._held = set(names)
         begun_s = self._host.clock.monotonic()
         await self._renew(names, seen)
-        # Whole seconds, counted from before the renewal: over before the lease is, however long this took.
+        # Count whole seconds from before the renewal, so that the address always expires before the lease.
         life_s = int(begun_s + self._lease_s - lb.FENCE_S - self._host.clock.monotonic())
         if life_s < 1:
             return

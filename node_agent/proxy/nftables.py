@@ -1,6 +1,6 @@
-"""Applies rules with nftables (`--proxy-mode=nftables`): one table, one transaction a change.
+"""Applies Service rules with nftables (`--proxy-mode=nftables`): one table, one transaction per change.
 
-The same `Applier` as iptables.py has. `nftables_rules.py` says what the rules are.
+It implements the `Applier` of iptables.py. `nftables_rules.py` builds the rules.
 """
 
 from __future__ import annotations
@@ -20,17 +20,17 @@ log = logs.get("node_agent.proxy.nftables")
 
 
 class Nftables:
-    """One family's rules."""
+    """The nftables applier for one IP family."""
 
     def __init__(self, family: Family = "IPv4", prefix: Sequence[str] = ()) -> None:
-        """`prefix` runs the tool elsewhere (tests: `nsenter --net=…`)."""
+        """Create the applier. `prefix` is prepended to commands, such as `nsenter --net=…` in tests."""
         self._family: Final = family
         self._nft = [*prefix, "nft"]
         self._table = ("ip" if family == "IPv4" else "ip6", nftables_rules.TABLE)
         self._held = nftables_rules.ServiceTableState(family)
 
     async def sync_all(self, services: Services, node: NodeFacts) -> None:
-        """The whole table anew, but for the clients that stay with their endpoint."""
+        """Rewrite the whole table, keeping only the session affinity sets."""
         held = nftables_rules.ServiceTableState(self._family)
         pieces = {key: self._piece(ports, node) for key, ports in services.items()}
         lines = nftables_rules.frame(self._family, node) + held.change(pieces)
@@ -46,10 +46,10 @@ class Nftables:
         self._held = held
 
     async def _present(self) -> list[Mapping[str, Mapping[str, object]]]:
-        """The table's chains, maps and sets by name; nothing when it is not there.
+        """Return the table's chains, maps and sets, or nothing if it does not exist.
 
-        Asked for one by one: to list the table, nft would read all of its rules. But so it reads others' tables, too,
-        and an old nft crashes on sets that 1.1.3 has made there: then the table is listed after all.
+        They are listed by kind, because listing the table reads all of its rules. That also reads other tables,
+        though, and an old nft crashes on sets that 1.1.3 created there, so listing the table is the fallback.
         """
         family, table = self._table
         for questions in ([(kind, family) for kind in ("chains", "maps", "sets")], [("table", family, table)]):

@@ -1,9 +1,9 @@
-"""The nftables rules of services: pure, from `ServicePort`s to elements of flat maps.
+"""Pure functions that turn `ServicePort`s into elements of flat nftables maps.
 
-One lookup finds a service among any number of them, and one change touches a handful of elements: `services` and
-`nodeports` lead to a chain that all services with K endpoints share, which picks a number below K and looks the
-endpoint up. Only what needs more (session affinity, the Local external policy) gets chains of its own. The packet's
-mark carries the number picked, the connection's mark says to masquerade.
+One lookup finds a Service however many there are, and one change touches a handful of elements. `services` and
+`nodeports` lead to a chain shared by all Services with K endpoints, which picks a number below K and looks up the
+endpoint. Only session affinity and the Local external policy need chains of their own. The packet mark carries the
+chosen number, and the connection mark requests masquerading.
 """
 
 from __future__ import annotations
@@ -18,19 +18,19 @@ from argosy.node_agent.proxy.service_ports import Endpoint, Family, NodeFacts, S
 TABLE: Final = "kube-proxy"
 MARK: Final = "ct mark set ct mark or 0x4000"
 Elements = Mapping[str, Mapping[str, str]]
-"""Of each map or set: key to value; a set's values are empty."""
+"""The keys and values of each map or set. A set's values are empty strings."""
 
 
 @dataclass(frozen=True)
 class Piece:
-    """What one service adds."""
+    """One Service's contribution to the table."""
 
     elements: Elements = field(default_factory=dict)
     chains: Mapping[str, Sequence[str]] = field(default_factory=dict)
     sets: Mapping[str, str] = field(default_factory=dict)
-    """Sets of its own (affinity), with their definitions."""
+    """The Service's own session affinity sets, with their definitions."""
     sizes: frozenset[tuple[str, int]] = frozenset()
-    """The shared choosing chains that it uses: (`vip` or `port`, number of endpoints)."""
+    """The shared selection chains that it uses, as (`vip` or `port`, number of endpoints)."""
 
 
 EMPTY: Final = Piece()
@@ -41,16 +41,16 @@ def size_chain(kind: str, size: int) -> str:
 
 
 def emptied(family: Family, found: Sequence[Mapping[str, Mapping[str, object]]], kept: Iterable[str]) -> list[str]:
-    """The statements that leave of a table only these sets, as clients are remembered there.
+    """Return the statements that empty the table except for the `kept` session affinity sets.
 
-    `found` is what nft lists of it, each under its kind; nothing: the table is made anew.
+    `found` is nft's JSON listing of the table. If it is empty, the table is recreated.
     """
     table = f"{'ip' if family == 'IPv4' else 'ip6'} {TABLE}"
     if not found:
         return [f"add table {table}", f"delete table {table}", f"add table {table}"]
     names = {kind: [str(item[kind]["name"]) for item in found if kind in item] for kind in ("chain", "map", "set")}
     keep = set(kept)
-    # What refers to others goes first: rules to all, maps to chains.
+    # Remove references first: rules refer to everything, and maps refer to chains.
     lines = [f"flush chain {table} {name}" for name in names["chain"]]
     lines += [f"flush map {table} {name}" for name in names["map"]]
     lines += [f"delete map {table} {name}" for name in names["map"]]
@@ -59,7 +59,7 @@ def emptied(family: Family, found: Sequence[Mapping[str, Mapping[str, object]]],
 
 
 def frame(family: Family, node: NodeFacts) -> list[str]:
-    """The statements that fill an empty table with what there is without any service."""
+    """Return the statements that fill an empty table with the rules that exist regardless of Services."""
     ip = "ip" if family == "IPv4" else "ip6"
     address = "ipv4_addr" if family == "IPv4" else "ipv6_addr"
     table = f"{ip} {TABLE}"
@@ -89,7 +89,7 @@ def frame(family: Family, node: NodeFacts) -> list[str]:
         "guard": [f"ct state new {target} vmap @firewall"],
     }
     hooked: dict[str, tuple[str, list[str]]] = {
-        # Before host ports (-100), which would take a load balancer's address on the node that holds it.
+        # Run before host ports (-100), which would capture a load balancer's address on the node that holds it.
         "nat-prerouting": ("type nat hook prerouting priority -105", ["jump find"]),
         "nat-output": ("type nat hook output priority -105", ["jump find"]),
         "nat-postrouting": (
@@ -114,13 +114,13 @@ def frame(family: Family, node: NodeFacts) -> list[str]:
 
 
 def _with_node_ports(family: Family, node: NodeFacts) -> list[str]:
-    """Matches for the node's addresses that have them. IPv6's loopback has none, see iptables_rules.py."""
+    """Return matches for the addresses that serve NodePorts. IPv6 loopback does not; see iptables_rules.py."""
     ip, everywhere = ("ip", "") if family == "IPv4" else ("ip6", "ip6 daddr != ::1 ")
     return [f"{ip} daddr {cidr} " for cidr in node.node_port_ranges(family)] or [everywhere]
 
 
 def _maps(table: str, address: str) -> list[str]:
-    """The maps and sets that services fill; `address` is the family's type."""
+    """Return the statements that create the maps and sets. `address` is the family's nftables address type."""
     vip_key, port_key = f"{address} . inet_proto . inet_service", "inet_proto . inet_service"
     lines = []
     for name, kind in (
@@ -147,14 +147,14 @@ def _maps(table: str, address: str) -> list[str]:
 
 
 def _martians(family: Family) -> list[str]:
-    """See iptables_rules.py: what listens on localhost is not for the neighbours."""
+    """Return the rule that keeps other hosts from reaching localhost; see iptables_rules.py."""
     if family == "IPv6":
         return []
     return ["ip saddr != 127.0.0.0/8 ip daddr 127.0.0.0/8 ct state new ct status & dnat == 0 drop"]
 
 
 def choosing(family: Family, kind: str, size: int) -> list[str]:
-    """The rules of the chain that picks one of `size` endpoints."""
+    """Return the rules of the chain that picks one of `size` endpoints."""
     ip = "ip" if family == "IPv4" else "ip6"
     key = f"{ip} daddr . meta l4proto . th dport" if kind == "vip" else "meta l4proto . th dport"
     rules = [f"meta mark set numgen random mod {size}"]
@@ -164,7 +164,7 @@ def choosing(family: Family, kind: str, size: int) -> list[str]:
 
 
 def piece(ports: Sequence[ServicePort], node: NodeFacts) -> Piece:
-    """What one service (all its ports of one family) adds."""
+    """Return the contribution of all of one Service's ports in one family."""
     writer = _Writer(node)
     for port in ports:
         writer.add(port)
@@ -227,7 +227,7 @@ class _Writer:
         self._put("services" if kind == "vip" else "nodeports", key, f"goto {chain}")
 
     def _lead(self, port: ServicePort, kind: str, key: str, endpoints: Sequence[Endpoint]) -> None:
-        """From an address or a node port to its endpoints, by the shared chains where they suffice."""
+        """Route an address or NodePort to its endpoints, through the shared chains unless it has session affinity."""
         first = "services" if kind == "vip" else "nodeports"
         if port.affinity_s:
             which = "local" if endpoints is port.local_endpoints else "cluster"
@@ -239,7 +239,7 @@ class _Writer:
             self._put(f"{kind}-endpoints", f"{key} . {index}", f"{endpoint.ip} . {endpoint.port}")
 
     def _own_chain(self, port: ServicePort, which: str, endpoints: Sequence[Endpoint]) -> str:
-        """A chain that picks among these endpoints, remembering clients where affinity asks for it."""
+        """Add a chain that picks among the endpoints, with session affinity if set, and return its name."""
         name = f"{which}-{service_hash(port)}"
         if name in self.chains:
             return name
@@ -253,7 +253,7 @@ class _Writer:
             target = f"endpoint-{label}"
             body = [f"meta l4proto {port.protocol} dnat {ip} to {endpoint.address}"]
             if port.affinity_s:
-                # The time is part of the name: a set that is there keeps its own.
+                # The timeout is part of the name, because an existing set keeps its old timeout.
                 clients = f"affinity-{port.affinity_s}-{label}"
                 timing = f"flags dynamic,timeout; timeout {port.affinity_s}s;"
                 self.sets[clients] = f"type {address}; {timing}"
@@ -278,7 +278,7 @@ class _Writer:
 
 
 class ServiceTableState:
-    """What is in the table, counting owners: two services may have an endpoint in common."""
+    """Tracks the table's content. Elements are reference-counted, since Services may share an endpoint."""
 
     def __init__(self, family: Family) -> None:
         self._family: Final = family
@@ -288,7 +288,7 @@ class ServiceTableState:
         self._sizes: set[tuple[str, int]] = set()
 
     def change(self, wanted: Mapping[str, Piece]) -> list[str]:
-        """The statements that turn what is held into `wanted` for these services, and hold that from now on."""
+        """Return the statements that bring these Services to `wanted`, and record that as the new state."""
         before = {key: self._pieces.get(key, EMPTY) for key in wanted}
         removed: dict[str, dict[str, str]] = {}
         added: dict[str, dict[str, str]] = {}
@@ -332,7 +332,7 @@ class ServiceTableState:
     def _elements(
         self, old: Elements, new: Elements, removed: dict[str, dict[str, str]], added: dict[str, dict[str, str]]
     ) -> None:
-        """Counts owners of each key; a key's value comes from the last that wrote it."""
+        """Diff the elements, counting references to each key. The last writer sets a key's value."""
         for name in {**old, **new}:
             before, after = old.get(name, {}), new.get(name, {})
             drop, put = removed.setdefault(name, {}), added.setdefault(name, {})

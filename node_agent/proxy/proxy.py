@@ -1,7 +1,7 @@
-"""The service proxy of a node: watches services and endpoint slices, keeps the kernel's rules true.
+"""A node's kube-proxy: watches Services and EndpointSlices and keeps the kernel's rules in sync.
 
-Changes are gathered while a sync runs and for at least `min_sync_period_s` between two, so that a burst costs few
-syncs and one change costs one change. Runs as `python -m argosy.node_agent.proxy`.
+Changes are batched during a sync and for at least `min_sync_period_s` after it, so a burst costs few syncs, and only
+the changed Services are rewritten. Runs as `python -m argosy.node_agent.proxy`.
 """
 
 from __future__ import annotations
@@ -35,14 +35,14 @@ from argosy.pod_network.firewall.guard import cannot_restore
 log = logs.get("node_agent.proxy.proxy")
 
 GATHER_S: Final = 0.01
-"""Changes that come together are written together."""
+"""The delay that batches simultaneous changes into one write."""
 RANGES_S: Final = 1.0
-"""Rules are not held up by what an older API server may refuse: the ranges of cluster IPs."""
+"""How long the first sync waits for ServiceCIDRs, which an older API server may refuse to list."""
 RETRY_MIN_S: Final = 0.5
 RETRY_MAX_S: Final = 30.0
 FAMILIES: Final[tuple[Family, ...]] = ("IPv4", "IPv6")
 LARGE_ENDPOINTS: Final = 1000
-"""With more, writing everything holds up changes for too long to be done without a reason."""
+"""Above this many endpoints, periodic full syncs are skipped because they delay changes too long."""
 BY_SERVICE: Final = "service"
 
 
@@ -92,18 +92,18 @@ class Config:
 
     @property
     def families(self) -> tuple[Family, ...]:
-        """Those whose rules are written."""
+        """The IP families for which rules are written."""
         known = (*self.cluster_cidr, *self.node_ips)
         return tuple(family for family in FAMILIES if of_family(known, family))
 
     @property
     def patience_s(self) -> float:
-        """Rules that wait for longer are ill health."""
+        """How long a change may stay unwritten before the proxy is unhealthy."""
         return 2 * self.sync_period_s
 
 
 class Proxy:
-    """One node's proxy. `run` lasts until cancelled."""
+    """One node's service proxy, which runs until `run` is cancelled."""
 
     def __init__(
         self,
@@ -117,8 +117,10 @@ class Proxy:
         addresses: LanAddresses | None = None,
         liberal: bool = False,
     ) -> None:
-        """`addresses` are those of load balancers; without them this node answers for none. `liberal`: the kernel's
-        connection tracking is."""
+        """Create the proxy. Without `addresses`, this node announces no load balancer addresses.
+
+        `liberal` says that conntrack accepts out-of-window TCP packets.
+        """
         self._config = config
         self._host = host
         self._applier = applier
@@ -145,11 +147,10 @@ class Proxy:
         self._dirty: dict[str, None] = {}
         """Services that changed since the last sync began."""
         self._everything = True
-        """All of them, and the rules of the kernel are written whole: at first, after a failure, and when what is
-        known of the node changed."""
+        """Whether a full sync is needed: at first, after a failure, and when the node's facts change."""
         self._wake = asyncio.Event()
         self._ports: dict[str, tuple[ServicePort, ...]] = {}
-        """By service, as the kernel has them: changed only when they were written."""
+        """The ports in the kernel by Service. Updated only after a successful write."""
         self._balancer = None
         if addresses is not None:
             self._balancer = LoadBalancerAnnouncer(
@@ -162,7 +163,7 @@ class Proxy:
         self.problems: list[str] = []
         """Why the rules cannot be written, once that has failed repeatedly."""
         self.syncs = 0
-        """Successful ones, for tests and logs."""
+        """The number of successful syncs, for tests and logs."""
 
     async def run(self) -> None:
         for informer, handler in ((self._services, meta.key), (self._slices, service_key)):
@@ -231,7 +232,7 @@ class Proxy:
         self._wake.set()
 
     async def _look_after(self) -> None:
-        """Write everything again when somebody took our rules away, and once in a long while anyway."""
+        """Trigger a full sync when another program removes our rules, and periodically in small clusters."""
         last = self._host.clock.monotonic()
         while True:
             is_damaged = await self.damage.wait(self._config.sync_period_s, self._is_intact)
@@ -302,11 +303,11 @@ class Proxy:
             await self._check_health(key, ports_of.get(key, ()))
 
     def node(self) -> JsonObject | None:
-        """This one, once it is known."""
+        """Return this Node, or None until it is known."""
         return self._nodes.get(self._config.node_name)
 
     def _resolve(self, key: str) -> tuple[ServicePort, ...]:
-        """Nothing that a service says may stop the others from being written."""
+        """Return a Service's ports. A malformed Service is logged and skipped, so that it cannot block the others."""
         service = self._services.get(key)
         if service is None:
             return ()

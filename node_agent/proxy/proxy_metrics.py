@@ -1,6 +1,6 @@
-"""How long the proxy takes to write its rules, and how long after a change they are written; whether it keeps up.
+"""Measures the proxy's sync duration and network programming latency, and whether it keeps up.
 
-Names, labels and buckets are upstream's (pkg/proxy/metrics, pkg/proxy/healthcheck/proxy_health.go).
+Names, labels and buckets follow upstream (pkg/proxy/metrics, pkg/proxy/healthcheck/proxy_health.go).
 """
 
 from __future__ import annotations
@@ -24,23 +24,23 @@ FAMILY: Final = ("ip_family",)
 
 class ProxyMetrics:
     def __init__(self, clock: Clock, families: tuple[str, ...]) -> None:
-        """`families` are those whose rules are written; together, so they take the same time."""
+        """Create the metrics. The IP `families` are synced together, so all report the same durations."""
         self._clock = clock
         self._families = families
         self._started_at = clock.now()
         self._syncs = Histogram(SYNC_BOUNDS, FAMILY)
         self._programming = Histogram(PROGRAMMING_BOUNDS, FAMILY)
         self._triggers: dict[str, float] = {}
-        """When what changed an endpoint slice did so, by slice, until it is in the rules."""
+        """The trigger time of each EndpointSlice change that has not been synced yet."""
         self.written_at = 0.0
-        """Unix seconds; 0 before the first time."""
+        """The time of the last sync in Unix seconds; 0 before the first."""
         self.waiting_since_s: float | None = None
-        """Since when something is to be written and is not, on the monotonic clock."""
+        """The monotonic time since which a change has been waiting, or None."""
         self.rule_counts: list[Callable[[], dict[tuple[str, ...], float]]] = []
-        """Of iptables' rules, by family and table; asked at each scrape."""
+        """Functions that count iptables rules by family and table, called at each scrape."""
 
     def slice_changed(self, item: JsonObject) -> None:
-        """What changed before the proxy started waited for the proxy, not for its rules."""
+        """Record a slice's trigger time, unless it predates the proxy's start and would distort the latency."""
         text = meta.annotations(item).get(TRIGGER)
         with contextlib.suppress(ValueError):
             at = parse_rfc3339(text) if text else 0.0
@@ -52,18 +52,18 @@ class ProxyMetrics:
             self.waiting_since_s = self._clock.monotonic()
 
     def keeps_up(self, patience_s: float) -> bool:
-        """Whether rules were written, and no change has waited for longer than this."""
+        """Return whether rules have been written and no change has waited longer than `patience_s`."""
         if not self.written_at:
             return False
         return self.waiting_since_s is None or self._clock.monotonic() - self.waiting_since_s < patience_s
 
     def begin(self) -> tuple[float, list[float]]:
-        """What `written` is to be given."""
+        """Start measuring a sync, and return the value to pass to `written`."""
         triggers, self._triggers = list(self._triggers.values()), {}
         return self._clock.monotonic(), triggers
 
     def written(self, begun: tuple[float, list[float]], *, all_of_it: bool) -> None:
-        """`all_of_it`: nothing came meanwhile."""
+        """Record a finished sync. `all_of_it` says that no further change arrived during it."""
         begun_s, triggers = begun
         self.written_at = self._clock.now()
         for name in self._families:

@@ -1,7 +1,7 @@
-"""What the proxy answers whoever watches it: health on one port, for load balancers too, metrics and mode on another.
+"""The proxy's HTTP endpoints: health on one port, which load balancers also use, and metrics and mode on another.
 
-Source: cmd/kube-proxy/app/server.go and pkg/proxy/healthcheck/proxy_health.go. Neither has TLS, so metrics are for
-the node itself unless a flag says otherwise.
+Follows cmd/kube-proxy/app/server.go and pkg/proxy/healthcheck/proxy_health.go. Neither has TLS, so by default metrics
+are served only on localhost.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class ProxyStatus:
         node: Callable[[], JsonObject | None],
         calls: ApiCalls,
     ) -> None:
-        """Rules that wait for longer than `patience_s` are ill health."""
+        """Create the endpoints. The proxy is unhealthy if a change waits longer than `patience_s`."""
         self._mode = mode
         self._patience_s = patience_s
         self._clock = clock
@@ -42,12 +42,12 @@ class ProxyStatus:
         self._calls = calls
 
     def servers(self, healthz: str, metrics: str) -> list[StatusServer]:
-        """On these addresses; none for an empty one."""
+        """Return the servers for these addresses, skipping an empty one."""
         found = ((healthz, self.health), (metrics, self.metrics))
         return [StatusServer(address, answer) for address, answer in found if address]
 
     async def health(self, request: StatusRequest) -> StatusResponse:
-        """A node that is about to go is no longer for load balancers, but its proxy lives."""
+        """Serve health. A node being removed fails /healthz, so that load balancers avoid it, but passes /livez."""
         if request.path not in ("/healthz", "/livez"):
             return NOT_FOUND
         eligible = self._is_staying()

@@ -1,8 +1,7 @@
-"""The health check node ports of `externalTrafficPolicy: Local` services.
+"""Serves the health check NodePorts of Services with `externalTrafficPolicy: Local`.
 
-A load balancer asks each node at the service's healthCheckNodePort whether it has endpoints of that service: 200
-with at least one and rules that are up to date, else 503. A few lines of HTTP by hand: the proxy stays small without
-a web framework.
+A load balancer queries each node's healthCheckNodePort. The response is 200 if the node has an endpoint of the
+Service and its rules are current, else 503. The HTTP is handwritten, to keep a web framework out of the proxy.
 """
 
 from __future__ import annotations
@@ -23,16 +22,16 @@ REQUEST_TIMEOUT_S: Final = 5.0
 
 
 class HealthChecks:
-    """One listener for each service that asks for it."""
+    """Runs one listener for each Service that has a healthCheckNodePort."""
 
     def __init__(self, address: str = "") -> None:
-        """Listens on `address`; empty: on all."""
+        """Listen on `address`, or on all addresses if it is empty."""
         self._address = address or None
         self._local: dict[str, int] = {}
         self._servers: dict[str, tuple[int, asyncio.Server]] = {}
         self._lock = asyncio.Lock()
         self.unopened: dict[str, int] = {}
-        """Ports that something else held, by service."""
+        """The ports that could not be opened, by Service."""
         self.proxy_is_well: Callable[[], bool] = lambda: True
 
     @property
@@ -40,7 +39,7 @@ class HealthChecks:
         return {key: port for key, (port, _) in self._servers.items()}
 
     async def set(self, key: str, port: int, local: int) -> None:
-        """Service `key` (`namespace/name`) has `local` endpoints here; `port` 0 stops answering."""
+        """Set the port and local endpoint count of the Service `namespace/name`. Port 0 closes its listener."""
         async with self._lock:
             await self._set(key, port, local)
 

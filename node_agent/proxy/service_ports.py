@@ -1,8 +1,7 @@
-"""What the Service objects mean on one node: which addresses lead to which endpoints.
+"""Pure functions that resolve Services and EndpointSlices into the `ServicePort`s of one node.
 
-Pure: services, endpoint slices and facts about the node in, `ServicePort`s out. Both rule writers
-(`iptables_rules.py` for iptables, `nftables_rules.py` for nftables) and the conntrack cleaner work from the same
-`ServicePort`s, so that the modes cannot disagree. Which endpoints count follows kube-proxy (`pkg/proxy/topology.go`).
+Both rule writers (`iptables_rules.py`, `nftables_rules.py`) and the conntrack cleaner work from the same
+`ServicePort`s, so the modes cannot disagree. Endpoint selection follows kube-proxy (`pkg/proxy/topology.go`).
 """
 
 from __future__ import annotations
@@ -24,41 +23,45 @@ ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 PROTOCOLS: Final = ("TCP", "UDP", "SCTP")
 AFFINITY_DEFAULT_S: Final = 10_800
 NOBODY: Final = {"IPv4": "0.0.0.0/32", "IPv6": "::/128"}
-"""A source range that no client is in."""
+"""A source CIDR that matches no client."""
 
 
 @dataclass(frozen=True)
 class NodeFacts:
-    """The node whose rules are made."""
+    """The facts about the node that its rules depend on."""
 
     name: str
     cluster_cidrs: tuple[str, ...] = ()
-    """Pod ranges, at most one a family; traffic to a VIP from elsewhere is masqueraded."""
+    """The cluster's pod CIDRs, at most one per family. Traffic to a VIP from outside them is masqueraded."""
     zone: str = ""
     pod_cidrs: tuple[str, ...] = ()
-    """This node's part of them, once it is known."""
+    """This node's pod CIDRs, once they are known."""
     service_cidrs: tuple[str, ...] = ()
-    """Where cluster IPs come from: nothing that is sent there may leave the cluster."""
+    """The Service CIDRs. Traffic to them must never leave the cluster."""
     addresses: tuple[str, ...] = ()
-    """Its own, at most one a family."""
+    """The node's addresses, at most one per family."""
     node_port_cidrs: tuple[str, ...] = ()
-    """Node ports answer at its addresses in these ranges only; none: at all of them."""
+    """NodePorts are served only on the node's addresses in these CIDRs; empty means all."""
     drops_invalid: bool = True
-    """Packets that connection tracking cannot place are not forwarded, unless the kernel is told to be liberal."""
+    """Whether to drop forwarded packets that conntrack marks invalid. False if conntrack is set to be liberal."""
 
     def service_ranges(self, family: Family) -> list[str]:
         return [cidr for cidr in self.service_cidrs if family_of(cidr) == family]
 
     def node_port_ranges(self, family: Family) -> list[str]:
-        """Empty: all addresses. As upstream, that is also so for a family of which no range is named."""
+        """Return the family's NodePort CIDRs. As upstream, none means all addresses, even if the other family has
+        some.
+        """
         return [cidr for cidr in self.node_port_cidrs if family_of(cidr) == family]
 
     def cluster_cidr(self, family: Family) -> str:
         return next((cidr for cidr in self.cluster_cidrs if family_of(cidr) == family), "")
 
     def local_cidr(self, family: Family) -> str:
-        """Where this node's own pods come from. Pods of other nodes are outsiders here: an answer from a third node
-        would not pass by this one, so they must not be sent on to there."""
+        """Return the CIDR of this node's own pods.
+
+        Other nodes' pods count as external: if they were forwarded to a third node, its reply would bypass this one.
+        """
         own = next((cidr for cidr in self.pod_cidrs if family_of(cidr) == family), "")
         return own or self.cluster_cidr(family)
 
@@ -68,7 +71,7 @@ class Endpoint:
     ip: str
     port: int
     local: bool = False
-    """On this node."""
+    """Whether the endpoint is on this node."""
 
     @property
     def address(self) -> str:
@@ -90,18 +93,18 @@ class ServicePort:
     external_ips: tuple[str, ...] = ()
     load_balancer_ips: tuple[str, ...] = ()
     source_ranges: tuple[str, ...] = ()
-    """Who may reach the load balancer addresses; empty: everybody."""
+    """The CIDRs allowed to reach the load balancer addresses; empty means all."""
     affinity_s: int = 0
     """Seconds that a client stays with its endpoint; 0: no affinity."""
     internal_local: bool = False
     external_local: bool = False
     cluster_endpoints: tuple[Endpoint, ...] = ()
     local_endpoints: tuple[Endpoint, ...] = ()
-    """The ones on this node, when a Local traffic policy asks for them."""
+    """The endpoints on this node, if a Local traffic policy needs them."""
     ready_here: tuple[str, ...] = ()
     """Addresses of ready endpoints on this node, for the health check port: draining ones do not count there."""
     serving: tuple[Endpoint, ...] = ()
-    """Of a UDP port: where flows may stay, whatever policies and hints say of new ones."""
+    """For UDP, the endpoints on which existing flows may stay, regardless of traffic policies and hints."""
 
     @property
     def has_endpoints(self) -> bool:
@@ -117,12 +120,12 @@ class ServicePort:
 
     @property
     def external(self) -> bool:
-        """Reachable from outside of the cluster."""
+        """Whether the port is reachable from outside the cluster."""
         return bool(self.node_port or self.external_ips or self.load_balancer_ips)
 
 
 def family_of(address: str) -> Family | None:
-    """Of an address or a CIDR; None for what is neither."""
+    """Return the IP family of an address or CIDR, or None if it is neither."""
     try:
         version = ipaddress.ip_network(address, strict=False).version
     except ValueError:
@@ -131,7 +134,7 @@ def family_of(address: str) -> Family | None:
 
 
 def node_port_cidrs(given: Sequence[str], node_ips: Sequence[str]) -> tuple[str, ...]:
-    """What `--nodeport-addresses` means. Raises ValueError."""
+    """Resolve `--nodeport-addresses` to CIDRs. Raises ValueError if it is malformed."""
     try:
         texts = node_ips if list(given) == ["primary"] else given
         return tuple(str(ipaddress.ip_network(text, strict=False)) for text in texts)
@@ -140,7 +143,7 @@ def node_port_cidrs(given: Sequence[str], node_ips: Sequence[str]) -> tuple[str,
 
 
 def ignored(service: JsonObject) -> bool:
-    """Headless, ExternalName, or left to another proxy."""
+    """Return whether the Service is headless, an ExternalName, or handled by another proxy."""
     spec = service.get("spec") or {}
     labels = service["metadata"].get("labels") or {}
     return (
@@ -154,7 +157,7 @@ def ignored(service: JsonObject) -> bool:
 def service_ports(
     service: JsonObject, slices: Iterable[JsonObject], node: NodeFacts, family: Family
 ) -> tuple[ServicePort, ...]:
-    """The ports of a service in one family; none when it has no address of that family."""
+    """Return a Service's ports in one family, or none if it has no cluster IP in that family."""
     if ignored(service):
         return ()
     spec = service["spec"]
@@ -226,9 +229,10 @@ def _service_port(
 
 
 def _source_ranges(service: JsonObject, addresses: Sequence[str], node: NodeFacts, family: Family) -> tuple[str, ...]:
-    """The annotation is for whoever makes the load balancer; of our own, these rules are the only firewall.
+    """Return the allowed source CIDRs. The annotation counts only for our own load balancers.
 
-    So there a family without ranges of its own is closed. Upstream's proxy leaves it open, for the cloud to close.
+    For those, these rules are the only firewall, so a family without CIDRs of its own is blocked. Upstream's proxy
+    leaves it open for the cloud to block.
     """
     given = [text.strip() for text in service["spec"].get("loadBalancerSourceRanges") or ()]
     if not given and load_balancer.is_ours(service):
@@ -245,7 +249,7 @@ def _source_ranges(service: JsonObject, addresses: Sequence[str], node: NodeFact
 
 @dataclass(frozen=True)
 class Candidate:
-    """An endpoint with what a slice says of its state."""
+    """An endpoint with its conditions and hints from the EndpointSlice."""
 
     endpoint: Endpoint
     ready: bool
@@ -253,17 +257,17 @@ class Candidate:
     """Terminating but still serving."""
     zones: tuple[str, ...] = ()
     nodes: tuple[str, ...] = ()
-    """Hints: where it is meant to be used."""
+    """The topology hints: the nodes that should use this endpoint."""
     terminating: bool = False
 
     @property
     def rank(self) -> tuple[bool, bool]:
-        """Among those of one address: a new pod may have it before the object of the old one is gone."""
+        """The preference among endpoints with one address, which a new pod may get before the old pod is deleted."""
         return not self.terminating, self.ready
 
 
 def endpoints(slices: Iterable[JsonObject], port_name: str, protocol: str, node: NodeFacts) -> list[Candidate]:
-    """Every endpoint of one port, each address once, in a stable order."""
+    """Return every endpoint of one port, deduplicated by address and sorted."""
     found: dict[tuple[str, int], Candidate] = {}
     for piece in slices:
         for port in piece.get("ports") or ():
@@ -302,7 +306,7 @@ def _candidate(item: JsonObject, port: int, node: NodeFacts) -> Candidate | None
 
 
 def usable(candidates: Sequence[Candidate], node: NodeFacts | None = None) -> tuple[Endpoint, ...]:
-    """Those that get traffic: the ready ones, near ones first by hint, or else the draining ones (KEP-1669)."""
+    """Return the endpoints that get traffic: the ready ones, filtered by hints, or else draining ones (KEP-1669)."""
     ready = [item for item in candidates if item.ready]
     if not ready:
         return tuple(item.endpoint for item in candidates if item.draining)
@@ -312,7 +316,7 @@ def usable(candidates: Sequence[Candidate], node: NodeFacts | None = None) -> tu
 
 
 def _by_hints(ready: list[Candidate], node: NodeFacts) -> list[Candidate]:
-    """Hints count only when every endpoint has one and at least one is meant for here."""
+    """Filter by topology hints, but only if every endpoint has one and at least one matches this node."""
     if all(item.nodes for item in ready):
         near = [item for item in ready if node.name in item.nodes]
         if near:

@@ -1,1 +1,1 @@
-"""The managers of devices, CPUs and memory as one, and the pod-resources API that tells what they gave out."""
+"""The combined device, CPU and memory managers, and the pod-resources API that reports their assignments."""

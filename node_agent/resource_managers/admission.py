@@ -1,5 +1,5 @@
-"""Gives a pod its devices, CPUs and memory, container by container and as near to each other as the topology manager
-wants them; and counts what came of it."""
+"""Assigns a pod's devices, CPUs and memory per container, aligned by the topology manager, and counts the
+outcomes."""
 
 from __future__ import annotations
 
@@ -30,22 +30,23 @@ class Admission:
         self._devices = devices
         self._clock = clock
         self.requests: Counter[str] = Counter()
-        """By manager: `cpu`, `memory`, `topology`."""
+        """The number of requests by manager: `cpu`, `memory` or `topology`."""
         self.errors: Counter[str] = Counter()
         self.aligned: Counter[tuple[str, str]] = Counter()
-        """By what was not crossed, such as `numa_node`, and by scope."""
+        """The number of aligned allocations by boundary, such as `numa_node`, and scope."""
         self.not_aligned: Counter[tuple[str, str]] = Counter()
         self.durations_ms = Histogram(ADMISSION_BOUNDS_MS)
 
     def concerns(self, pod: JsonObject) -> bool:
-        """Whether the pod is to have anything to itself."""
+        """Return whether the pod needs any exclusive resources."""
         managers = (self._devices, self._policies.cpus, self._policies.memory)
         return any(manager is not None and manager.wants(pod) for manager in managers)
 
     async def admit(self, pod: JsonObject) -> None:
-        """For a pod that has nothing; one call at a time for those that it `concerns`.
+        """Assign resources to a pod that has none. Calls for pods that it `concerns` must not overlap.
 
-        Raises Refusal, and the pod may then have a part."""
+        Raises Refusal on failure, which may leave a partial assignment.
+        """
         begun_s = self._clock.monotonic()
         try:
             with self._counted("topology"):
@@ -56,12 +57,12 @@ class Admission:
             self.durations_ms.observe((self._clock.monotonic() - begun_s) * 1000)
 
     async def readmit(self, pod: JsonObject) -> None:
-        """For one that a former agent has served, and that may run by now: it keeps what it has. Raises Refusal."""
+        """Complete the assignment of a pod admitted by a previous kubelet, keeping what it has. May raise Refusal."""
         for container in requests.in_order(pod):
             await self.serve(pod, container)
 
     def _hint(self, pod: JsonObject, container: JsonObject | None) -> Hint:
-        """Without a container, for the whole pod. Raises Refusal."""
+        """Return the merged topology hint for a container, or for the pod if it is None. May raise Refusal."""
         topology = self._policies.topology
         if topology is None:
             return ANYWHERE
@@ -73,12 +74,12 @@ class Admission:
             return topology.decide(offers)
 
     def lacks(self, pod: JsonObject, container: JsonObject) -> bool:
-        """Whether a container is to have something that it has not."""
+        """Return whether the container needs resources that it has not been assigned."""
         pinning = (self._policies.cpus, self._policies.memory)
         return bool(self._devices.lacking(pod, container)) or any(_is_due(each, pod, container) for each in pinning)
 
     async def serve(self, pod: JsonObject, container: JsonObject, hint: Hint = ANYWHERE) -> None:
-        """Give it that. Raises Refusal."""
+        """Assign the resources that the container lacks. Raises Refusal if that is impossible."""
         await self._devices.assign(pod, container, hint)
         cpus, memory = self._policies.cpus, self._policies.memory
         if cpus is not None and _is_due(cpus, pod, container):

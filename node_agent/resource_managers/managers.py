@@ -1,6 +1,6 @@
-"""A real node's `Assignments`: the managers of devices, CPUs and memory, with their files and sockets.
+"""A real node's `Assignments`: the device, CPU and memory managers, with their checkpoints and sockets.
 
-What a pod is given is on disk before its first container starts, and is its own until it has ended.
+A pod's assignment is on disk before its first container starts, and stays exclusive until the pod has ended.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from argosy.wire.rpc import Network
 log = logs.get("node_agent.resource_managers")
 
 COMEBACK_S: Final = 30.0
-"""For so long after a node's restart a pod waits for its devices: their plug-in is a pod that starts with it."""
+"""How long a pod waits for its devices after a reboot, since their plugin is itself a pod that is restarting."""
 
 
 class ResourceManagers(Assignments):
@@ -52,9 +52,9 @@ class ResourceManagers(Assignments):
             if policy is not None:
                 self._files.append(StateFile(f"{root_dir}/{name}_manager_state", policy))
         self._turn = asyncio.Lock()
-        """Plug-ins are asked between choosing and having: meanwhile nobody else may choose."""
+        """Serializes assignments, because plugins are called between choosing devices and recording them."""
         self._waiting_since: dict[str, float] = {}
-        """By uid, of pods whose devices are not back after the node's restart."""
+        """When each pod began waiting for its devices after a reboot, by UID."""
 
     def attach(self, node: AgentHooks) -> None:
         self._node = node
@@ -82,7 +82,7 @@ class ResourceManagers(Assignments):
         return found
 
     def decided(self) -> dict[str, str]:
-        # More than all pods can ask for together: one of them may have devices that were withdrawn, or a claim's.
+        # Report more than all pods can request, since a pod may hold withdrawn devices or those of a ResourceClaim.
         return dict.fromkeys(self.devices.plugins.sources, "1E")
 
     def _devices_changed(self, resource: str) -> None:
@@ -91,7 +91,7 @@ class ResourceManagers(Assignments):
         for uid in self.devices.holders(resource):
             self._node.wake(uid)
 
-    # Pods come and go
+    # Pod admission and removal
 
     async def assign(self, pod: JsonObject) -> tuple[str, str] | None:
         if not self.admission.concerns(pod):
@@ -117,7 +117,9 @@ class ResourceManagers(Assignments):
         self._changed()
 
     def collect(self) -> None:
-        """Devices stay with a pod that is over until another asks for any: their health may tell why it failed."""
+        """Release ended pods' CPUs and memory. Devices stay until the next admission, as their health may explain a
+        failure.
+        """
         if any(self._pinned()) and self._keep_only(self._node.holders(), self._pinned()):
             self._changed()
 
@@ -125,7 +127,7 @@ class ResourceManagers(Assignments):
         return [policy.held for policy in (self.policies.cpus, self.policies.memory) if policy is not None]
 
     def _keep_only(self, uids: Collection[str] | None, ledgers: list[dict[str, Any]]) -> bool:
-        """Whether anything was given back."""
+        """Drop the entries of pods that are not in `uids`, and return whether there were any."""
         if uids is None:
             return False
         gone = [(held, uid) for held in (*ledgers, self._waiting_since) for uid in held if uid not in uids]
@@ -134,12 +136,14 @@ class ResourceManagers(Assignments):
         return bool(gone)
 
     def _save(self) -> None:
-        """Raises OSError."""
+        """Write the checkpoints. Raises OSError on failure."""
         for file in self._files:
             file.save()
 
     def _changed(self) -> None:
-        """A file that is not written now holds too much, which the next agent gives back."""
+        """Save the state and update the shared pool. A failed write only leaves extra entries for the next kubelet to
+        free.
+        """
         try:
             self._save()
         except OSError as error:
@@ -175,9 +179,10 @@ class ResourceManagers(Assignments):
         return replace(limits, cpu_quota_us=0) if cpus is not None and pod_uid in cpus.held else limits
 
     def resources(self, pod_uid: str, container_name: str, resources: Resources) -> Resources:
-        """Exclusive CPUs are their own limit: a quota would only throttle by its rounding.
+        """Remove the CFS quota of a container with exclusive CPUs, where it would only throttle through rounding.
 
-        It is left out; upstream's -1 is refused by crun 1.8 with cgroup v1."""
+        The quota is omitted, because crun 1.8 on cgroup v1 rejects upstream's -1.
+        """
         if self.exclusive_cpus(pod_uid, container_name):
             return replace(resources, cpu_quota_us=0, cpu_period_us=0)
         return resources
@@ -188,7 +193,7 @@ class ResourceManagers(Assignments):
             if self.devices.is_stale(uid, name):
                 await self._renew(uid, name)
             if self.admission.lacks(pod, container):
-                # A manager's file was lost.
+                # A manager's checkpoint was lost.
                 async with self._turn:
                     await self.admission.serve(pod, container)
                 self._changed()
@@ -197,7 +202,7 @@ class ResourceManagers(Assignments):
             raise AssignmentError(error.cause if isinstance(error, Unexpected) else error.message) from None
 
     async def _renew(self, uid: str, name: str) -> None:
-        """Raises Unexpected; when that has gone on for too long, the pod fails."""
+        """Reallocate devices after a reboot. Raises Unexpected on failure, and fails the pod after `COMEBACK_S`."""
         try:
             await self.devices.renew(uid, name)
         except Unexpected as error:

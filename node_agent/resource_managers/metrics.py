@@ -1,4 +1,4 @@
-"""What the managers add to the agent's `/metrics`. Names, labels and types are upstream's (pkg/kubelet/metrics)."""
+"""The resource managers' part of the kubelet's `/metrics`. Names, labels and types follow pkg/kubelet/metrics."""
 
 from __future__ import annotations
 

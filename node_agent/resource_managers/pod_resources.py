@@ -1,4 +1,4 @@
-"""The answers of the pod-resources API, as its messages. As upstream's, they have one entry for each device."""
+"""Builds the responses of the pod-resources API. As upstream, they have one entry per device."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def listed(managers: ResourceManagers, claims: Claims, pods: Iterable[JsonObject
 
 
 def one(managers: ResourceManagers, claims: Claims, pods: Iterable[JsonObject], message: bytes) -> bytes:
-    """Raises RpcError."""
+    """Return the serialized response to a Get request. Raises RpcError if the pod is unknown."""
     request = pb.GetPodResourcesRequest.FromString(message)
     for pod in pods:
         if (meta.namespace(pod), meta.name(pod)) == (request.pod_namespace, request.pod_name):
@@ -43,7 +43,7 @@ def allocatable(managers: ResourceManagers) -> bytes:
 
 
 def _pod(managers: ResourceManagers, claims: Claims, pod: JsonObject) -> pb.PodResources:
-    """Without init containers that end: what they had is their successors' by now."""
+    """Return a pod's resources, omitting regular init containers, whose resources later containers reuse."""
     uid, passing, memory = meta.uid(pod), requests.passing(pod), managers.policies.memory
     blocks = memory.held.get(uid, {}) if memory is not None else {}
     found = pb.PodResources(name=meta.name(pod), namespace=meta.namespace(pod))
@@ -66,7 +66,7 @@ def _topology(nodes: Iterable[int]) -> pb.TopologyInfo:
 
 
 def _devices(by_resource: Mapping[str, Mapping[str, Nodes]]) -> list[pb.ContainerDevices]:
-    """One that is near several NUMA nodes is there once for each."""
+    """Return one entry per device and NUMA node."""
     return [
         pb.ContainerDevices(resource_name=resource, device_ids=[name], topology=_topology([node]) if nodes else None)
         for resource, devices in by_resource.items()

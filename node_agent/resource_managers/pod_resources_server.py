@@ -18,14 +18,14 @@ from argosy.wire.rpc import Call, Methods, Network, RpcError
 
 SERVICE: Final = "/v1.PodResourcesLister/"
 METHODS: Final = {"List": "list", "Get": "get", "GetAllocatableResources": "get_allocatable"}
-"""Each with its name in metrics."""
+"""The methods, each with its name in metrics."""
 
 
 class PodResourcesServer:
     def __init__(
         self, managers: ResourceManagers, claims: Claims, active: Callable[[], Awaitable[Sequence[JsonObject]]]
     ) -> None:
-        """`active` gives the pods that the node has taken and that are not over."""
+        """Create the server. `active` returns the admitted pods that have not finished."""
         self._managers = managers
         self._claims = claims
         self._active = active
@@ -48,7 +48,7 @@ class PodResourcesServer:
             await server.stop(0)
 
     async def _answer(self, message: bytes, call: Call) -> bytes:
-        from argosy.node_agent.resource_managers import pod_resources  # with its messages, which most never need
+        from argosy.node_agent.resource_managers import pod_resources  # Lazy: most nodes never need it.
 
         method = call.method.removeprefix(SERVICE)
         self._requests[method] += 1

@@ -1,4 +1,4 @@
-"""Makes the policies that the agent's flags ask for; a node that asks for none loads none, and reads no layout."""
+"""Builds the CPU, memory and topology policies from the flags. Without any, it imports none and reads no topology."""
 
 from __future__ import annotations
 
@@ -25,17 +25,17 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Policies:
-    """None is the policy `none`."""
+    """The node's resource policies. A None field stands for the policy `none`."""
 
     cpus: StaticCpus | None = None
     memory: StaticMemory | None = None
     topology: TopologyPolicy | None = None
     by_pod: bool = False
-    """The topology manager's scope: all containers of a pod are on the same NUMA nodes."""
+    """Whether the topology manager's scope is `pod`, which puts all of a pod's containers on the same NUMA nodes."""
 
 
 def of_machine(config: Config) -> Policies:
-    """Raises ValueError as `make` does, and for reservations that leave pods nothing."""
+    """Build the policies for this machine. Raises ValueError for invalid flags or reservations that leave nothing."""
     cpus, memory_bytes = os.sched_getaffinity(0), meminfo().get("MemTotal", 0)
     share = min(1.0, (config.node_memory_bytes or memory_bytes) / memory_bytes)
     policies = make(config, lambda: hardware.layout(cpus, memory_bytes, share))
@@ -44,7 +44,7 @@ def of_machine(config: Config) -> Policies:
 
 
 def make(config: Config, read_layout: Callable[[], Layout]) -> Policies:
-    """Raises ValueError for flags that contradict each other or the machine."""
+    """Build the configured policies. Raises ValueError for flags that contradict each other or the machine."""
     given = settings.read(config)
     names = (config.cpu_manager_policy, config.memory_manager_policy, config.topology_manager_policy)
     if names == ("none", "None", "none"):
@@ -69,7 +69,7 @@ def make(config: Config, read_layout: Callable[[], Layout]) -> Policies:
 
 
 def _check_reserved_memory(config: Config, given: settings.Settings, layout: Layout) -> None:
-    """It says on which NUMA nodes the memory is that pods cannot have, so it has to add up to just that."""
+    """Raise ValueError unless reservedMemory adds up to the reservations plus the hard eviction threshold."""
     whole = sum(sum(node.memory.values()) for node in layout.numa.values())
     hard = [item for item in pressure.thresholds(config.eviction_hard) if item.signal == pressure.MEMORY]
     kept = given.reserved["memory"].value if "memory" in given.reserved else 0

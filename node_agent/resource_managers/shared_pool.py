@@ -1,5 +1,7 @@
-"""Keeps running containers on the CPUs that are theirs: the shared ones change as others get and return exclusive
-ones. A kubelet looks every ten seconds; here it is done when something has changed."""
+"""Updates running containers' cpusets, because the shared pool changes as exclusive CPUs are assigned and released.
+
+Upstream's kubelet reconciles every ten seconds; this one does so on each change.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +20,11 @@ RETRY_MAX_S: Final = 10.0
 
 class SharedPool:
     def __init__(self, runtime: Runtime, cpus_of: Callable[[str, str], str]) -> None:
-        """`cpus_of` says where a container is to run, by its pod's uid and its name."""
+        """Create the reconciler. `cpus_of` returns a container's cpuset, given its pod's UID and its name."""
         self._runtime = runtime
         self._cpus_of = cpus_of
         self._applied: dict[str, str] = {}
-        """By container id; a new agent knows of none, and sets all."""
+        """The applied cpusets by container ID. A new kubelet starts with none, and so updates every container."""
         self._due = asyncio.Event()
         self._due.set()
 
@@ -34,7 +36,7 @@ class SharedPool:
         self._due.set()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Apply cpuset changes until cancelled."""
         pause_s = RETRY_MIN_S
         while True:
             await self._due.wait()
@@ -47,7 +49,7 @@ class SharedPool:
                 pause_s = min(RETRY_MAX_S, pause_s * 2)
 
     async def _apply(self) -> bool:
-        """Whether all are where they belong."""
+        """Update the containers' cpusets, and return whether all updates succeeded."""
         known, is_done = set(self._applied), True
         try:
             running = [item for item in await self._runtime.list_containers() if item.state is State.RUNNING]

@@ -1,4 +1,4 @@
-"""What a manager has given out, in a file that outlives the agent and the node."""
+"""Checkpoints a resource manager's assignments in a file that survives kubelet restarts and reboots."""
 
 from __future__ import annotations
 
@@ -16,14 +16,16 @@ class Stateful(Protocol):
     def state(self) -> JsonObject: ...
 
     def restore(self, state: JsonObject) -> None:
-        """All of it or nothing."""
+        """Restore the whole state, or nothing if it is corrupt."""
 
 
 class StateFile:
     def __init__(self, path: str, manager: Stateful, *, always: bool = True) -> None:
-        """Hands the manager what is there. Without `always`, there is no file until it has something to tell.
+        """Restore the manager from the file. Unless `always`, no file is written until the state first changes.
 
-        A kubelet refuses to start with a damaged file; here the node goes on, and its pods are served anew."""
+        Upstream's kubelet refuses to start with a corrupt file. This one continues, and assigns its pods' resources
+        again.
+        """
         self._path = path
         self._manager = manager
         self._written: JsonObject | None = None if always else manager.state()
@@ -38,7 +40,7 @@ class StateFile:
             self._written = None
 
     def save(self) -> None:
-        """If it has changed; whole or not at all. Raises OSError."""
+        """Write the state atomically if it has changed. Raises OSError on failure."""
         state = self._manager.state()
         if state == self._written:
             return

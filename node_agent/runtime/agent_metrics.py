@@ -1,7 +1,7 @@
-"""What a node's agent counts of its own work, until somebody asks: `kubelet_api/metrics.py` tells it.
+"""The counters and histograms of a kubelet's own work, which `kubelet_api/metrics.py` renders.
 
-One for each agent, as many hollow ones share a process. Everything here is bounded: labels are kinds of work, never
-pods.
+Each kubelet has its own instance, since many hollow ones share a process. The size is bounded, because labels name
+kinds of work and never pods.
 """
 
 from __future__ import annotations
@@ -23,23 +23,26 @@ REJECTIONS: Final = (
     *("PodOSNotSupported", "PodOSSelectorNodeLabelDoesNotMatch", "SupplementalGroupsPolicyNotSupported"),
     *("SysctlForbidden", "UnexpectedAdmissionError", "TopologyAffinityError", "VolumeAttachmentLimitExceeded"),
 )
-"""Reasons that are counted by their own name (upstream `admissionRejectionReasons`)."""
+"""The rejection reasons that get their own label value (upstream `admissionRejectionReasons`)."""
 
 
 class AgentMetrics:
-    """Seconds, with upstream's buckets and labels (pkg/kubelet/metrics/metrics.go)."""
+    """One kubelet's metrics.
+
+    Durations are in seconds, with the buckets and labels of pkg/kubelet/metrics/metrics.go.
+    """
 
     def __init__(self) -> None:
         self.relists = Histogram()
         self.relist_intervals = Histogram()
         self.passes = Histogram(labels=("operation_type",))
-        """Of pods' workers."""
+        """The duration of pod syncs."""
         self.pod_starts = Histogram(POD_START_BOUNDS)
-        """From when the agent saw a pod first until it ran."""
+        """The time from the kubelet first seeing a pod until it ran."""
         self.pod_start_totals = Histogram(POD_START_BOUNDS)
-        """From a pod's creation until all its containers ran."""
+        """The time from a pod's creation until all its containers ran."""
         self.pod_start_slis = Histogram(POD_START_BOUNDS)
-        """The same without pulls and init containers, of pods whose volumes keep no state."""
+        """The total start time minus image pulls and init containers, for stateless pods only."""
         self.cgroups = Histogram(labels=("operation_type",))
         self.volumes = Histogram(VOLUME_BOUNDS, ("migrated", "operation_name", "status", "volume_plugin"))
         self.csi_calls = Histogram(VOLUME_BOUNDS, ("driver_name", "grpc_status_code", "method_name", "migrated"))
@@ -47,26 +50,26 @@ class AgentMetrics:
         self.dra_operations = Histogram(DRA_BOUNDS, ("is_error", "operation_name"))
         self.dra_calls = Histogram(DRA_BOUNDS, ("driver_name", "grpc_status_code", "method_name"))
         self.claims_in_use: Callable[[], Counter[tuple[str]]] = Counter
-        """By driver."""
+        """Returns the number of ResourceClaims in use, by driver."""
         self.runtime_errors: dict[tuple[str], int] = {}
-        """By operation."""
+        """The failed runtime calls by operation."""
         self.evictions: dict[tuple[str], int] = {}
-        """By what the node was short of, or the pod had too much of."""
+        """The evictions by eviction signal."""
         self.preemptions: Counter[tuple[str]] = Counter()
-        """By what a critical pod lacked."""
+        """The preemptions by the resource that a critical pod lacked."""
         self.rejections: Counter[tuple[str]] = Counter()
-        """Of pods, by reason."""
+        """The pod admission rejections by reason."""
         self.terminations: Counter[tuple[str, str, str]] = Counter()
-        """Of containers, by their type, exit code and reason."""
+        """The container terminations by container type, exit code and reason."""
         self.mirror_pods = 0
         self.user_namespace_starts = self.user_namespace_errors = 0
         self.provider_calls = Histogram(labels=("plugin_name",))
-        """Of credential providers."""
+        """The duration of credential provider runs."""
         self.provider_errors: Counter[tuple[str]] = Counter()
         self.provider_config = ""
-        """A hash; empty without providers."""
+        """The hash of the credential provider config; empty without providers."""
         self.shutdown_start_s = self.shutdown_end_s = 0.0
-        """Unix times of the node's last orderly stop; 0 for what has not happened."""
+        """The Unix times of the last graceful shutdown's start and end; 0 if that has not happened."""
 
     def rejected(self, reason: str) -> None:
         if reason not in REJECTIONS:

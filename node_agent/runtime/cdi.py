@@ -1,8 +1,8 @@
-"""The Container Device Interface for runtimes that lack it: containerd before 2.0.
+"""Implements the Container Device Interface for runtimes that lack it, namely containerd before 2.0.
 
-A driver names devices (`vendor.com/class=name`) and describes them in files. What those ask for is turned into the
-variables, mounts and device nodes of CRI; what CRI cannot say, such as hooks, is refused by name.
-Specification: github.com/cncf-tags/container-device-interface.
+A driver names devices (`vendor.com/class=name`) and describes them in spec files. Their edits are translated into CRI
+environment variables, mounts and devices. Edits that CRI cannot express, such as hooks, are rejected with an error
+that names them. Specification: github.com/cncf-tags/container-device-interface.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from argosy.objects.types import JsonObject
 log = logs.get("node_agent.runtime.cdi")
 
 FOLDERS: Final = ("/etc/cdi", "/var/run/cdi")
-"""A device of a later one hides that of an earlier one."""
+"""The spec directories. A device in a later one overrides the same device in an earlier one."""
 MAX_FILE_BYTES: Final = 4 << 20
 _EDITS: Final = ("env", "mounts", "deviceNodes", "additionalGids")
 _PROPAGATIONS: Final = {
@@ -37,17 +37,17 @@ _OPTIONS: Final = frozenset(("bind", "rbind", "ro", "rw", *_PROPAGATIONS))
 class _Described:
     file: str
     common: JsonObject
-    """The edits for any device of the file."""
+    """The edits that apply to every device in the file."""
     own: JsonObject
 
 
 def is_built_in(runtime_name: str, version: str) -> bool:
-    """containerd 1.7 has it too, but switched off."""
+    """Return whether the runtime handles CDI itself. containerd 1.7 can, but has it disabled by default."""
     return runtime_name != "containerd" or not version.lstrip("v").startswith("1.")
 
 
 def inject(config: rt.ContainerConfig, folders: Sequence[str] = FOLDERS) -> rt.ContainerConfig:
-    """The container with what its CDI devices stand for. Raises RuntimeFailure."""
+    """Return the config with its CDI devices' edits applied. Raises RuntimeFailure if one cannot be."""
     names = list(dict.fromkeys(config.cdi_devices))
     known, remarks = _describe(folders, names)
     if unknown := [name for name in names if name not in known]:
@@ -73,7 +73,7 @@ def _failure(detail: str) -> rt.RuntimeFailure:
 
 
 def _describe(folders: Sequence[str], names: Sequence[str]) -> tuple[dict[str, _Described], list[str]]:
-    """Those of the devices that are described, and what may be the reason for the others."""
+    """Return the named devices that have a spec, and the problems that may explain the missing ones."""
     known: dict[str, _Described] = {}
     remarks: list[str] = []
     for folder in folders:
@@ -90,7 +90,7 @@ def _describe(folders: Sequence[str], names: Sequence[str]) -> tuple[dict[str, _
 
 
 def _devices_in(folder: str, remarks: list[str]) -> Iterator[tuple[str, _Described]]:
-    """One driver's broken file keeps no other's devices away."""
+    """Yield the devices in a directory's specs. Broken files are noted and skipped, so they block no other driver."""
     for entry in sorted(os.listdir(folder)) if os.path.isdir(folder) else ():
         if not entry.endswith((".json", ".yaml")):
             continue
@@ -108,7 +108,7 @@ def _devices_in(folder: str, remarks: list[str]) -> Iterator[tuple[str, _Describ
 
 
 def _read(file: str) -> JsonObject:
-    """Raises OSError, ValueError."""
+    """Parse a JSON or YAML spec file. Raises OSError if it is unreadable, or ValueError if it is invalid."""
     with open(file, "rb") as opened:
         data = opened.read(MAX_FILE_BYTES + 1)
     if len(data) > MAX_FILE_BYTES:
@@ -123,7 +123,10 @@ def _read(file: str) -> JsonObject:
 
 
 def _edited(config: rt.ContainerConfig, edits: JsonObject, made: str) -> rt.ContainerConfig:
-    """What an edit names replaces what the container had under that name or path. Raises ValueError, OSError."""
+    """Apply CDI edits, which override settings with the same name or path.
+
+    Raises ValueError or OSError on failure.
+    """
     for name, value in edits.items():
         if value and name not in _EDITS:
             raise ValueError(_needs_runtime(f"containerEdits.{name}"))
@@ -158,13 +161,13 @@ def _mount(mount: JsonObject) -> rt.Mount:
         raise ValueError(_needs_runtime(f"a mount of type {mount['type']}"))
     if others := [option for option in options if option not in _OPTIONS]:
         raise ValueError(_needs_runtime(f"the mount option {others[0]}"))
-    os.stat(mount["hostPath"])  # containerd would make a folder in its place
+    os.stat(mount["hostPath"])  # Fail if missing, or containerd would create a directory.
     shared = [_PROPAGATIONS[option] for option in options if option in _PROPAGATIONS]
     return rt.Mount(mount["containerPath"], mount["hostPath"], "ro" in options, (rt.Propagation.PRIVATE, *shared)[-1])
 
 
 def _make_node(node: JsonObject, folder: str) -> str:
-    """A device file with the type and numbers that `node` says; its path."""
+    """Create a device file with the type and numbers in `node`, and return its path."""
     major, minor, uid, gid = (int(node.get(field) or 0) for field in ("major", "minor", "uid", "gid"))
     mode = _NODE_TYPES[node["type"]] | int(node.get("fileMode") or 0o666) & 0o777
     path = os.path.join(folder, f"{mode:o}-{major}-{minor}-{uid}-{gid}")
@@ -177,7 +180,7 @@ def _make_node(node: JsonObject, folder: str) -> str:
 
 
 def _node(node: JsonObject, made: str) -> rt.Device:
-    """CRI copies a node of the machine as it is; one that is known by its numbers alone is first made in `made`."""
+    """Convert a CDI device node. CRI can only copy an existing one, so one given by numbers is created in `made`."""
     source = node.get("hostPath") or node["path"]
     if node.get("type") in _NODE_TYPES and node.get("major") and not os.path.exists(source):
         source = _make_node(node, made)

@@ -1,7 +1,7 @@
-"""What CNI noted of a sandbox's network, where a runtime was killed in the middle of writing it.
+"""Removes CNI result cache files that were left half-written when the runtime was killed.
 
-The CNI library reads the note before it takes a network down, and fails for ever on half of one. Without a note it
-does its work.
+The CNI library reads the cached result before tearing down a network, and fails forever on a truncated one. Without
+the file it succeeds.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from typing import Final
 
 FOLDER: Final = "/var/lib/cni/results"
 NETWORK_NAME: Final = "argosy"
-"""Of pods' network, where that is Argosy's own."""
+"""The name of Argosy's own pod network."""
 COMPLAINT: Final = "cached result"
-"""In the runtime's message."""
+"""The text that identifies this problem in the runtime's error message."""
 
 
 def drop_broken(sandbox_id: str) -> bool:
-    """Whether there was one. Raises OSError."""
+    """Delete the sandbox's corrupt cache files, and return whether there were any. May raise OSError."""
     found = False
     for path in glob.glob(f"{glob.escape(FOLDER)}/*{glob.escape(sandbox_id)}*"):
         with open(path, "rb") as file:

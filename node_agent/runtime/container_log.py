@@ -1,8 +1,8 @@
-"""Reads a container's log file in the CRI format, as `kubectl logs` asks for it.
+"""Reads a container's CRI-format log file for `kubectl logs`.
 
-A line is `TIME STREAM TAG CONTENT`: TAG begins with P for a piece of a longer line and with F for its end (source:
-k8s.io/cri-client `pkg/logs`). Called by `KubeletServer`; the file is the runtime's, and may be renamed and begun anew
-while it is followed.
+A line is `TIME STREAM TAG CONTENT`, where TAG starts with P for a partial line and F for its final part
+(k8s.io/cri-client `pkg/logs`). `KubeletServer` calls this. The runtime writes the file, which may be rotated while it
+is being followed.
 """
 
 from __future__ import annotations
@@ -19,19 +19,19 @@ from argosy.objects.times import parse_rfc3339
 
 CHUNK_BYTES: Final = 64 << 10
 MAX_LINE_BYTES: Final = 1 << 20
-"""What has no line break for so long is cut into lines."""
+"""Longer runs without a line break are split into lines."""
 POLL_MIN_S: Final = 0.02
 POLL_MAX_S: Final = 0.25
 ALIVE_CHECK_S: Final = 0.5
 
 
 class BadOptions(ValueError):
-    """Options that make no sense; the text says which."""
+    """The log options are invalid. The message says which."""
 
 
 @dataclass(frozen=True)
 class LogOptions:
-    """PodLogOptions, as far as the node cares."""
+    """The fields of PodLogOptions that the kubelet handles."""
 
     follow: bool = False
     previous: bool = False
@@ -45,7 +45,7 @@ class LogOptions:
 
 
 def parse_options(values: Mapping[str, Sequence[str]], now: float) -> LogOptions:
-    """From a query. Raises BadOptions."""
+    """Parse log options from a query. Raises BadOptions if they are invalid."""
 
     def one(name: str) -> str:
         return (values.get(name) or ("",))[-1]
@@ -92,22 +92,22 @@ def parse_options(values: Mapping[str, Sequence[str]], now: float) -> LogOptions
 
 
 class Formatter:
-    """CRI lines to what is shown. Pure."""
+    """Converts CRI log lines to output, applying the options. It does no I/O."""
 
     def __init__(self, options: LogOptions) -> None:
         self._options = options
         self._left = options.limit_bytes
         self._middle: dict[bytes, bool] = {}
-        """Streams whose last piece was not the end of its line."""
+        """For each stream, whether its last entry was a partial line."""
         self._late_enough = options.since_s is None
 
     @property
     def full(self) -> bool:
-        """limitBytes is used up."""
+        """Whether limitBytes has been reached."""
         return self._left == 0
 
     def show(self, line: bytes) -> bytes:
-        """What one line of the file, without its break, gives; what is not in the format is passed on."""
+        """Return the output for one line, given without its newline. Lines not in CRI format are passed through."""
         parts = line.split(b" ", 3)
         if len(parts) < 3 or parts[1] not in (b"stdout", b"stderr"):
             return self._limit(line + b"\n") if self._late_enough and not self._options.stream else b""
@@ -141,7 +141,7 @@ class Formatter:
 
 
 def _fix_width(time: bytes) -> bytes:
-    """With nine digits of a second, so that columns line up."""
+    """Pad a timestamp to nine fractional digits, so that columns line up."""
     for position, char in enumerate(time[19:], 19):
         if char in b"Z+-":
             fraction = time[20:position] if time[19:20] == b"." else b""
@@ -150,7 +150,7 @@ def _fix_width(time: bytes) -> bytes:
 
 
 def tail_offset(fd: int, lines: int) -> int:
-    """Where the last `lines` whole lines begin; pieces of a line count together."""
+    """Return the offset of the last `lines` lines. The parts of a split line count as one."""
     size = os.fstat(fd).st_size
     if lines == 0:
         return size
@@ -181,9 +181,9 @@ def _ends_line(line: bytes) -> bool:
 async def read_log(
     path: str, options: LogOptions, running: Callable[[], Awaitable[bool]]
 ) -> AsyncGenerator[bytes, None]:
-    """The log's text in chunks; with `follow` until the container is gone and all is read.
+    """Yield the log's text in chunks. With `follow`, continue until the container has stopped and all is read.
 
-    `running` says whether the container still runs. Raises FileNotFoundError.
+    `running` returns whether the container still runs. Raises FileNotFoundError if there is no log.
     """
     reader = _Reader(os.open(path, os.O_RDONLY | os.O_CLOEXEC))
     try:
@@ -212,18 +212,18 @@ async def read_log(
 
 
 class _Reader:
-    """Whole lines from a file that grows."""
+    """Reads whole lines from a growing file."""
 
     def __init__(self, fd: int, number: int = 0) -> None:
         self.fd = fd
         self.number = number
-        """Of a rotated log, where that was known when it was opened."""
+        """The rotation number, if it was known when the file was opened."""
         self.offset = 0
         self.more = True
         self._rest = b""
 
     def read(self, formatter: Formatter) -> bytes:
-        """The next lines' text; empty when there is nothing to show (`more` tells whether the file goes on)."""
+        """Return the next lines' output. It may be empty; `more` says whether the file had more data."""
         data = os.pread(self.fd, CHUNK_BYTES, self.offset)
         self.more = bool(data)
         self.offset += len(data)
@@ -234,13 +234,16 @@ class _Reader:
         return b"".join(formatter.show(line) for line in lines)
 
     def last(self, formatter: Formatter) -> bytes:
-        """A line whose break was never written."""
+        """Return the output for a final line that has no newline."""
         rest, self._rest = self._rest, b""
         return formatter.show(rest) if rest else b""
 
 
 async def _wait(reader: _Reader, path: str, running: Callable[[], Awaitable[bool]]) -> _Reader | None:
-    """Until there is more: the reader itself, or one of the file's successor; None when the container ended."""
+    """Wait for more data.
+
+    Return this reader, a reader for the next log file, or None if the container has stopped.
+    """
     pause_s, waited_s = POLL_MIN_S, ALIVE_CHECK_S
     while True:
         alive = True
@@ -255,10 +258,10 @@ async def _wait(reader: _Reader, path: str, running: Callable[[], Awaitable[bool
         own = reader.number or rotated_logs.number_of(reader.fd, path)
         number, successor = rotated_logs.successor(reader.fd, path, own)
         if successor:
-            await asyncio.sleep(POLL_MIN_S)  # the runtime may be writing the last line still
+            await asyncio.sleep(POLL_MIN_S)  # The runtime may still be writing the last line.
             if os.fstat(reader.fd).st_size > reader.offset:
                 return reader
-            with contextlib.suppress(FileNotFoundError):  # packed just now
+            with contextlib.suppress(FileNotFoundError):  # It was just compressed.
                 return _Reader(await asyncio.to_thread(rotated_logs.open_log, successor), number)
         if not alive:
             return None

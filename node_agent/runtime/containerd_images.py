@@ -1,7 +1,7 @@
-"""The files of images as containerd has them, for `image` volumes: CRI mounts images from containerd 2.1 on only.
+"""Exposes images' files for `image` volumes through containerd's snapshots, since CRI can only from containerd 2.1.
 
-A view of an image's last layer is a snapshot of ours. The label keeps containerd from collecting it, and with it the
-layers below, whatever becomes of the image.
+Each volume is a view snapshot of the image's top layer. A GC root label keeps containerd from collecting it and the
+layers below, even if the image is deleted.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ TIMEOUT_S: Final = 15.0
 
 
 def layers_of(status: cri_pb2.ImageStatusResponse) -> str:
-    """The name of an image's last layer with all below it, from a verbose status. Raises RuntimeFailure."""
+    """Return the image's chain ID from a verbose status. Raises RuntimeFailure if the runtime reports none."""
     try:
         return str(json.loads(status.info["info"])["chainID"])
     except (KeyError, TypeError, ValueError):
@@ -31,7 +31,7 @@ def layers_of(status: cri_pb2.ImageStatusResponse) -> str:
 
 
 def snapshotter_of(usage: cri_pb2.ImageFsInfoResponse) -> str:
-    """The plug-in that holds images, from the name of its folder. Raises RuntimeFailure."""
+    """Return the snapshotter's name, taken from its directory. Raises RuntimeFailure if there is none."""
     for item in usage.image_filesystems:
         folder = item.fs_id.mountpoint.rstrip("/").rpartition("/")[2]
         if folder.startswith(PLUGIN):
@@ -45,7 +45,7 @@ class Snapshots:
         self._snapshotter = snapshotter
 
     async def view(self, layers: str, pod_uid: str, volume: str) -> FileSystem:
-        """Raises RpcError."""
+        """Create or reuse a view of the layers for a pod's volume. Raises RpcError on failure."""
         key = f"argosy-{pod_uid}-{volume}"
         request = pb.ViewSnapshotRequest(snapshotter=self._snapshotter, key=key, parent=layers)
         request.labels[KEEP_LABEL] = "argosy"
@@ -61,7 +61,7 @@ class Snapshots:
         return FileSystem(mount.type, mount.source, tuple(mount.options))
 
     async def remove(self, pod_uid: str) -> None:
-        """Every view of a pod. Raises RpcError."""
+        """Remove all of a pod's views. Raises RpcError on failure."""
         for key in await self._names(f'labels."{POD_LABEL}"=={pod_uid}'):
             removal = pb.RemoveSnapshotRequest(snapshotter=self._snapshotter, key=key)
             try:
@@ -71,7 +71,9 @@ class Snapshots:
                     raise
 
     async def any_being_unpacked(self) -> bool:
-        """containerd unpacks each layer of an image into a snapshot that it names so. Raises RpcError."""
+        """Return whether containerd is unpacking a layer, which it does in an `extract-` snapshot. May raise
+        RpcError.
+        """
         return bool(await self._names('name~="^extract-"'))
 
     async def _names(self, query: str) -> list[str]:

@@ -1,6 +1,6 @@
-"""The runtime seam over CRI v1 gRPC: containerd or CRI-O behind a unix socket.
+"""Implements `Runtime` over CRI v1 gRPC, for containerd or CRI-O on a Unix socket.
 
-Handed to the agent by its entry point. Prompt exit notices come from containerd's own event service on the same
+The kubelet's entry point creates it. Start and exit events come from containerd's own event service on the same
 socket, because GetContainerEvents is not implemented before containerd 1.7.
 """
 
@@ -42,7 +42,7 @@ SANDBOX_TIMEOUT_S = 2 * CALL_TIMEOUT_S
 READ_TIMEOUT_S = 15.0
 STATS_TIMEOUT_S = 5.0
 STOP_ATTEMPTS = 5
-"""A stop that races the container's own exit can answer `ttrpc: closed`."""
+"""A stop that races with the container's own exit can fail with `ttrpc: closed`."""
 
 _QUERY = re.compile(r"""(https?://[^\s"?]+\?)([^\s"]*[^\s":,])""")
 _REASONS = {
@@ -55,18 +55,18 @@ M = TypeVar("M", bound=Message)
 
 
 def _failure(error: RpcError) -> rt.RuntimeFailure:
-    # Registries send to signed addresses, and the message becomes an event that many may read.
+    # Redact URL queries: registries redirect to signed URLs, and the message ends up in a widely readable event.
     message = _QUERY.sub(lambda found: found[1] + re.sub("=[^&]*", "=[REDACTED]", found[2]), error.message)
-    if "deadline exceeded" in message:  # also of what the runtime itself waited for, whatever its code
+    if "deadline exceeded" in message:  # Includes the runtime's own timeouts, whatever the code.
         return rt.RuntimeFailure(message, rt.TIMEOUT)
     return rt.RuntimeFailure(message, _REASONS.get(error.code, ""))
 
 
 class CriRuntime:
-    """`channel` stays the caller's to close."""
+    """A CRI client. The caller remains responsible for closing `channel`."""
 
     def __init__(self, channel: Channel, group_files: Mapping[str, str] | None = None) -> None:
-        """`group_files` of version 2 are written in each container's control group: {name: text}."""
+        """Create the client. `group_files` are cgroup v2 {file: content} settings for every container."""
         self._channel = channel
         self._group_files = group_files or {}
 
@@ -79,7 +79,7 @@ class CriRuntime:
         timeout_s: float | None,
         service: str = RUNTIME_SERVICE,
     ) -> M:
-        """One CRI call; the streaming server uses it for Exec, Attach and PortForward. Raises RuntimeFailure."""
+        """Make one CRI call. Also used for Exec, Attach and PortForward. Raises RuntimeFailure on failure."""
         try:
             body = await self._channel.unary(service + method, request.SerializeToString(), timeout_s=timeout_s)
             return answer.FromString(body)
@@ -199,7 +199,9 @@ class CriRuntime:
         return rt.ExecResult(got.exit_code, got.stdout, got.stderr)
 
     async def container_stats(self) -> list[rt.ContainerStats]:
-        """One container that hangs keeps the runtime from telling of all: then pods are asked for one by one."""
+        """Return all containers' stats. One hung container blocks that call, so on a timeout query each pod
+        separately.
+        """
         try:
             return await self._stats_of()
         except rt.RuntimeFailure as failure:
@@ -290,7 +292,7 @@ class CriRuntime:
         )
 
     async def image_bytes(self) -> int:
-        """What all images take on disk."""
+        """Return the disk space used by all images."""
         return sum(item.used_bytes.value for item in (await self._image_file_systems()).image_filesystems)
 
     async def _image_file_systems(self) -> pb.ImageFsInfoResponse:
@@ -318,7 +320,7 @@ class CriRuntime:
             raise rt.RuntimeFailure(f"the runtime's event cannot be read: {error}") from None
 
     async def _stubborn(self, method: str, request: Message, answer: type[M], timeout_s: float) -> None:
-        """For calls that end something: what is gone is a success, a broken shim connection is tried again."""
+        """Make a stop or remove call, treating NotFound as success and retrying a broken shim connection."""
         for attempt in range(STOP_ATTEMPTS):
             try:
                 await self.call(method, request, answer, timeout_s=timeout_s)

@@ -1,4 +1,4 @@
-"""CRI messages from and to the runtime seam's dataclasses; pure, used by `cri.py`."""
+"""Pure conversions between CRI messages and the runtime interface's dataclasses, used by `cri.py`."""
 
 from __future__ import annotations
 

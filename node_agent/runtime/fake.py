@@ -1,15 +1,15 @@
-"""The hollow node's runtime: pods that exist in memory only, on the given clock; no thread, no file, no randomness.
+"""The hollow node's runtime: in-memory pods on the given clock, with no threads, files or randomness of its own.
 
-Its containers do what the pod's annotations say (each also as `NAME.CONTAINER` for one container):
+Pod annotations control the containers. Append `.CONTAINER` to a key to target one container.
 
-    fake.argosy.dev/exit-after-s: "5"     exit that long after the start; without it they run until stopped
-    fake.argosy.dev/exit-code: "1"        with that code (0)
-    fake.argosy.dev/stop-after-s: "3"     SIGTERM takes effect after that time (0: at once)
-    fake.argosy.dev/pull: fail            their image cannot be pulled
-    fake.argosy.dev/create: fail          the container cannot be created
+- `fake.argosy.dev/exit-after-s: "5"`: exit that long after starting, instead of running until stopped
+- `fake.argosy.dev/exit-code: "1"`: the exit code to use (default 0)
+- `fake.argosy.dev/stop-after-s: "3"`: how long SIGTERM takes to work (default 0)
+- `fake.argosy.dev/pull: fail`: image pulls fail (pod-wide only)
+- `fake.argosy.dev/create: fail`: creating the container fails
 
-What survives the node agent survives here too: keep the object, and a new agent adopts its pods. `crash()` is a node
-crash: everything that ran is gone, as after a power cut.
+Like a real runtime, it outlives the kubelet: pass the same object to a new one, which adopts its pods. `crash()`
+simulates a power cut, after which everything that ran is gone.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ SIGTERM_EXIT_CODE = 143
 SIGKILL_EXIT_CODE = 137
 START_ERROR_EXIT_CODE = 128
 IMAGE_USER = 65532
-"""Every image would run as this user, so that no pod is refused which asks for one that is not root."""
+"""The user of every fake image, chosen so that runAsNonRoot pods are not rejected."""
 
 
 @dataclass(frozen=True)
@@ -62,7 +62,7 @@ class _FakeContainer:
         return self.annotations.get(f"{key}.{self.row.name}", self.annotations.get(key, ""))
 
     def check(self) -> None:
-        """Raises RuntimeFailure for what cannot be done."""
+        """Raise RuntimeFailure if an annotation requests a create failure or is malformed."""
         if self.setting("create") == "fail":
             raise rt.RuntimeFailure("failed to create containerd task: told to fail")
         for name in NUMBERS:
@@ -79,56 +79,58 @@ class FakeRuntime:
         times: FakeTimes | None = None,
         lifetime_s: Callable[[str, str], float | None] = lambda _pod, _container: None,
     ) -> None:
-        """`lifetime_s` says when a container exits of which no annotation does, by its pod's `NAMESPACE/NAME` and its
-        own name; None: never."""
+        """Create the runtime. `lifetime_s` sets when a container without an annotation exits.
+
+        It takes the pod's `NAMESPACE/NAME` and the container's name, and returns seconds, or None for never.
+        """
         self._host = host
         self._lifetime_s = lifetime_s
         self.times = times or FakeTimes()
         self._sandboxes: dict[str, tuple[rt.Sandbox, rt.SandboxConfig]] = {}
         self._sandbox_rows: dict[str, rt.Sandbox] = {}
-        """The same as lists show them: without their network."""
+        """The sandboxes as lists show them, without network details."""
         self._containers: dict[str, _FakeContainer] = {}
         self._images: dict[str, rt.Image] = {}
         self._listeners: list[asyncio.Queue[str]] = []
         self._count = 0
         self._ranges: list[ipaddress.IPv4Network | ipaddress.IPv6Network] = []
         self.held: dict[str, str] = {}
-        """Sandbox by address."""
-        """Sandbox ids by address; taken before the sandbox is listed, as containerd does it."""
+        """Sandbox IDs by address. As in containerd, an address is taken before its sandbox is listed."""
         self.is_up = True
-        """False: every call fails, as when containerd is dead; what runs goes on."""
+        """If False, every call fails as if containerd were dead, while containers keep running."""
         self.cut_off: list[str] = []
-        """Calls that were cancelled half-way; a real runtime leaves processes, mounts or addresses behind then."""
+        """The calls that were cancelled midway, after which a real runtime would leak processes, mounts or addresses.
+        """
         self.kept: dict[str, JsonObject] = {}
-        """What a real node keeps on disk of its pods, by uid: it survives the agent too."""
+        """The per-pod checkpoints, by UID, that a real node keeps on disk across kubelet restarts."""
         self.handlers: Sequence[rt.Handler] = (rt.Handler("", user_namespaces=True, recursive_read_only=True),)
-        """None at all: it is as old as containerd 1."""
+        """The runtime handlers. Leave it empty to simulate containerd 1."""
         self.refuse_update = ""
-        """Why containers cannot be updated; empty when they can."""
+        """The error with which container updates fail; empty to let them succeed."""
         self.private: dict[str, rt.Auth] = {}
-        """Images that are only pulled with this."""
+        """The credentials that private images require, by image."""
         self.stuck: list[str] = []
         """Ids of containers that the runtime cannot stop."""
         self.stalled: list[str] = []
         """Images whose pull never ends."""
         self.execs: dict[str, rt.ExecResult] = {}
-        """Answers to exec by the command's words joined by spaces; others succeed with no output."""
+        """The exec results by space-joined command. Other commands succeed with no output."""
         for image in images:
             self._add_image(image)
 
     def set_pod_cidr(self, *cidrs: str) -> None:
-        """Ranges of further sandboxes, which get an address of each: .2 and up."""
+        """Set the pod CIDRs. New sandboxes get one address from each, starting at .2."""
         self._ranges = [ipaddress.ip_network(cidr) for cidr in cidrs]
 
     def _free_address(self, network: ipaddress.IPv4Network | ipaddress.IPv6Network) -> str:
-        """Raises RuntimeFailure."""
+        """Return the first free address in the network. Raises RuntimeFailure if there is none."""
         for address in map(str, itertools.islice(network.hosts(), 1, None)):
             if address not in self.held:
                 return address
         raise rt.RuntimeFailure("no pod address is left")
 
     def crash(self) -> None:
-        """The node goes down: every container is dead, no sandbox is left."""
+        """Simulate a node crash, which removes all containers and sandboxes."""
         for container in self._containers.values():
             if container.timer is not None:
                 container.timer.cancel()
@@ -138,18 +140,18 @@ class FakeRuntime:
         self.held.clear()
 
     def sandboxes(self) -> list[rt.Sandbox]:
-        """What is there, for tests to compare with what the API says."""
+        """Return all sandboxes, for tests to compare with the API."""
         return [sandbox for sandbox, _ in self._sandboxes.values()]
 
     def kill(self, container_id: str, exit_code: int, reason: str = "") -> None:
-        """A container dies by itself; `reason` such as OOMKilled."""
+        """Simulate a container exiting by itself, with a `reason` such as OOMKilled."""
         self._exit(container_id, exit_code, reason)
 
     def kill_sandbox(self, sandbox_id: str) -> None:
-        """The sandbox dies with everything in it."""
+        """Simulate a sandbox dying with all its containers."""
         self._end_sandbox(sandbox_id, SIGKILL_EXIT_CODE)
 
-    # The seam
+    # The Runtime interface
 
     async def version(self) -> tuple[str, str]:
         self._check()
@@ -289,7 +291,7 @@ class FakeRuntime:
         container.config = replace(container.config, resources=replace(container.config.resources, **said))
 
     def resources(self, container_id: str) -> rt.Resources:
-        """What a container has now, for tests."""
+        """Return a container's current resources, for tests."""
         return self._container(container_id).config.resources
 
     @left_running
@@ -387,7 +389,7 @@ class FakeRuntime:
         finally:
             self._listeners.remove(queue)
 
-    # Inside
+    # Internals
 
     async def _work(self, call: str, seconds: float) -> None:
         try:
@@ -473,7 +475,7 @@ class FakeRuntime:
         self._tell(sandbox_id)
 
     def _tell(self, identifier: str) -> None:
-        """A listener that lags loses notices; its relist makes up for it."""
+        """Send an event to all listeners. One that lags loses it, and catches up at its next relist."""
         for queue in self._listeners:
             if not queue.full():
                 queue.put_nowait(identifier)

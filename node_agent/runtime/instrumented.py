@@ -1,6 +1,6 @@
-"""Counts the agent's calls to the container runtime where they leave it, by upstream's names of operations.
+"""Records metrics for the kubelet's CRI calls at the gRPC channel, under upstream's operation names.
 
-Source of the names: pkg/kubelet/kuberuntime/instrumented_services.go.
+The names come from pkg/kubelet/kuberuntime/instrumented_services.go.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ OPERATIONS: Final = {
 
 
 def instrumented(channel: Channel, clock: Clock, metrics: AgentMetrics) -> Channel:
-    """The same channel, whose CRI calls are instrumented; what else is asked of containerd is not."""
+    """Wrap the channel so that its CRI calls are measured. Other containerd calls are not."""
 
     def tell(method: str, _address: str, error: RpcError | None, seconds: float) -> None:
         operation = OPERATIONS.get(method.rpartition("/")[2])

@@ -1,7 +1,7 @@
-"""What the node agent asks of a container runtime, in the agent's own words.
+"""The kubelet's interface to a container runtime.
 
-`cri.py` speaks it to containerd or CRI-O, `fake.py` is the hollow node's. Values are plain frozen dataclasses, so
-that nothing above this seam knows the wire; times are Unix seconds.
+`cri.py` implements it for containerd or CRI-O, and `fake.py` for hollow nodes. Values are plain frozen dataclasses,
+so no caller depends on the wire format. Times are Unix seconds.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ GRACE_ANNOTATION = "io.kubernetes.pod.terminationGracePeriod"
 
 
 class RuntimeFailure(Exception):
-    """A call to the runtime that failed; `reason` is one of the words below or empty."""
+    """A runtime call failed. `reason` is NOT_FOUND, UNAVAILABLE, UNSUPPORTED, TIMEOUT or empty."""
 
     def __init__(self, message: str, reason: str = "") -> None:
         super().__init__(message)
@@ -40,13 +40,13 @@ TIMEOUT = "Timeout"
 
 
 class Namespace(Enum):
-    """Whose Linux namespace a container joins."""
+    """The owner of the Linux namespace that a container joins."""
 
     POD = 0
     CONTAINER = 1
     NODE = 2
     TARGET = 3
-    """That of the container `target_id`."""
+    """The namespace of the container `target_id`."""
 
 
 class State(Enum):
@@ -97,12 +97,12 @@ class Mount:
     readonly: bool = False
     propagation: Propagation = Propagation.PRIVATE
     is_recursive: bool = False
-    """What is mounted below it is read-only, too."""
+    """Whether its submounts are read-only too."""
 
 
 @dataclass(frozen=True)
 class IdRange:
-    """The node's ids that a user namespace has as its own from 0 on, for users and groups alike."""
+    """The host IDs that a user namespace maps to 0 and up, for both users and groups."""
 
     host_id: int
     length: int
@@ -110,7 +110,7 @@ class IdRange:
 
 @dataclass(frozen=True)
 class Device:
-    """A device node of the machine, in a container."""
+    """A host device node exposed in a container."""
 
     container_path: str
     host_path: str
@@ -119,7 +119,7 @@ class Device:
 
 @dataclass(frozen=True)
 class Resources:
-    """0 leaves a value to the runtime."""
+    """A container's cgroup settings. 0 leaves a value to the runtime."""
 
     cpu_shares: int = 0
     cpu_quota_us: int = 0
@@ -127,16 +127,16 @@ class Resources:
     memory_limit_bytes: int = 0
     oom_score_adj: int = 0
     cpuset_cpus: str = ""
-    """Such as `0-2,5`."""
+    """The allowed CPUs, such as `0-2,5`."""
     cpuset_mems: str = ""
-    """NUMA nodes."""
+    """The allowed NUMA nodes."""
     huge_pages: tuple[tuple[str, int], ...] = ()
-    """Bytes by the size of a page, such as `2MB`; here 0 allows none."""
+    """The limits in bytes by page size, such as `2MB`. Here 0 means that none are allowed."""
 
 
 @dataclass(frozen=True)
 class SELinuxLabel:
-    """An empty part is the runtime's to choose."""
+    """An SELinux label. The runtime chooses the parts that are empty."""
 
     user: str = ""
     role: str = ""
@@ -146,7 +146,7 @@ class SELinuxLabel:
 
 @dataclass(frozen=True)
 class Security:
-    """Who a container's processes are, and what they may do."""
+    """The identity and privileges of a container's processes."""
 
     privileged: bool = False
     run_as_user: int | None = None
@@ -160,7 +160,7 @@ class Security:
     seccomp: SecurityProfile = SecurityProfile(Profile.UNCONFINED)
     apparmor: SecurityProfile | None = None
     selinux: SELinuxLabel | None = None
-    """Without effect where the node's kernel or runtime has no SELinux, as in upstream's nodes."""
+    """The SELinux label. As upstream, it has no effect if the kernel or runtime lacks SELinux."""
     masked_paths: Sequence[str] = ()
     readonly_paths: Sequence[str] = ()
     network: Namespace = Namespace.POD
@@ -168,9 +168,9 @@ class Security:
     ipc: Namespace = Namespace.POD
     target_id: str = ""
     users: IdRange | None = None
-    """None: the node's user namespace. Else mounts are mapped, too."""
+    """The user namespace's ID range, which also maps mounts. None uses the node's user namespace."""
     strict_groups: bool = False
-    """The image's /etc/group adds none."""
+    """Whether to ignore the supplemental groups in the image's /etc/group."""
 
 
 @dataclass(frozen=True)
@@ -197,9 +197,9 @@ class ContainerConfig:
     name: str
     attempt: int
     image: str
-    """The reference that ImageStatus or PullImage gave."""
+    """The reference that ImageStatus or PullImage returned."""
     user_image: str
-    """The reference as the pod has it."""
+    """The reference as written in the pod's spec."""
     command: Sequence[str] = ()
     args: Sequence[str] = ()
     working_dir: str = ""
@@ -229,7 +229,7 @@ class Sandbox:
     ready: bool
     created_at: float
     ips: Sequence[str] = ()
-    """Known after `sandbox_status` only."""
+    """The sandbox's addresses, filled in only by `sandbox_status`."""
     host_network: bool = False
     is_static: bool = False
 
@@ -266,7 +266,7 @@ class ContainerStatus:
     labels: Mapping[str, str] = field(default_factory=dict)
     annotations: Mapping[str, str] = field(default_factory=dict)
     user: tuple[int, int, Sequence[int]] | None = None
-    """(uid, gid, further groups) of its first process, where the runtime tells."""
+    """The (uid, gid, supplemental groups) of its first process, if the runtime reports them."""
 
 
 @dataclass(frozen=True)
@@ -278,12 +278,12 @@ class Image:
     uid: int | None = None
     username: str = ""
     pinned: bool = False
-    """Never to be deleted, says the runtime."""
+    """Whether the runtime protects the image from garbage collection."""
 
 
 @dataclass(frozen=True)
 class FileSystem:
-    """What mount(2) is to be given."""
+    """The arguments for mount(2)."""
 
     type: str
     source: str
@@ -291,7 +291,7 @@ class FileSystem:
 
 
 def image_names(reference: str) -> tuple[str, ...]:
-    """A reference as pods have it, in the forms in which a runtime lists it."""
+    """Return the names under which a runtime may list a pod's image reference."""
     last = reference.rsplit("/", 1)[-1]
     tagged = reference if ":" in last or "@" in last else f"{reference}:latest"
     return tagged, f"docker.io/library/{tagged}", f"docker.io/{tagged}"
@@ -306,7 +306,7 @@ class ExecResult:
 
 @dataclass(frozen=True)
 class Handler:
-    """What containers of a RuntimeClass can have; the default's name is empty."""
+    """A runtime handler and its features. The default handler's name is empty."""
 
     name: str
     user_namespaces: bool = False
@@ -315,18 +315,18 @@ class Handler:
 
 @dataclass(frozen=True)
 class RuntimeHealth:
-    """What `RuntimeReady` and `NetworkReady` say."""
+    """The runtime's `RuntimeReady` and `NetworkReady` conditions, and its features."""
 
     runtime_ready: bool
     network_ready: bool
     message: str = ""
     """Why one of them is false."""
     handlers: Sequence[Handler] = ()
-    """containerd tells of them from 2.0 on."""
+    """The runtime handlers, which containerd reports from 2.0 on."""
     strict_groups: bool | None = None
-    """Whether it knows `supplementalGroupsPolicy`; None where it tells of no features."""
+    """Whether `supplementalGroupsPolicy` is supported; None if the runtime reports no features."""
     sandbox_problem: str = ""
-    """Why no sandbox starts, whatever the runtime says of itself; see sandbox_check.py."""
+    """Why sandboxes fail to start, even if the runtime reports ready; see sandbox_check.py."""
 
 
 @dataclass(frozen=True)
@@ -351,10 +351,10 @@ class Auth:
 
 
 class Runtime(Protocol):
-    """Every call raises RuntimeFailure. None that changes something is cut off with who waits for it: `shield`."""
+    """A container runtime. Failed calls raise RuntimeFailure, and mutating ones survive cancellation (`shield`)."""
 
     async def version(self) -> tuple[str, str]:
-        """(name, version), such as ("containerd", "1.6.20~ds1")."""
+        """Return (name, version), such as ("containerd", "1.6.20~ds1")."""
 
     async def health(self) -> RuntimeHealth: ...
 
@@ -363,36 +363,36 @@ class Runtime(Protocol):
     async def sandbox_status(self, sandbox_id: str) -> Sandbox: ...
 
     async def run_sandbox(self, config: SandboxConfig) -> str:
-        """Its id."""
+        """Create and start a sandbox, and return its ID."""
 
     async def stop_sandbox(self, sandbox_id: str) -> None:
-        """Kills what runs in it and frees its network; idempotent."""
+        """Kill the sandbox's processes and free its network. Idempotent."""
 
     async def remove_sandbox(self, sandbox_id: str) -> None:
-        """Idempotent; containers in it go with it."""
+        """Remove the sandbox and its containers. Idempotent."""
 
     async def list_containers(self, pod_uid: str = "") -> list[Container]: ...
 
     async def container_status(self, container_id: str) -> ContainerStatus: ...
 
     async def create_container(self, sandbox_id: str, config: ContainerConfig, sandbox: SandboxConfig) -> str:
-        """Its id."""
+        """Create a container and return its ID."""
 
     async def start_container(self, container_id: str) -> None: ...
 
     async def update_container(self, container_id: str, resources: Resources) -> None:
-        """Set a running container's groups; its OOM score stays."""
+        """Update a running container's cgroup settings. Its OOM score is unchanged."""
 
     async def stop_container(self, container_id: str, timeout_s: int) -> None:
-        """SIGTERM, and SIGKILL after `timeout_s`; returns when it is dead. Idempotent."""
+        """Send SIGTERM, then SIGKILL after `timeout_s`, and wait for the exit. Idempotent."""
 
     async def remove_container(self, container_id: str) -> None:
-        """Idempotent."""
+        """Remove the container. Idempotent."""
 
     async def reopen_log(self, container_id: str) -> None: ...
 
     async def exec_sync(self, container_id: str, command: Sequence[str], timeout_s: float) -> ExecResult:
-        """Raises RuntimeFailure with reason TIMEOUT."""
+        """Run a command in the container. Raises RuntimeFailure with reason TIMEOUT after `timeout_s`."""
 
     async def container_stats(self) -> list[ContainerStats]: ...
 
@@ -407,19 +407,19 @@ class Runtime(Protocol):
         sandbox: SandboxConfig | None,
         stands: Callable[[float], None] = lambda _still_s: None,
     ) -> str:
-        """The reference to create containers with. `stands` hears for how long nothing has moved."""
+        """Pull an image and return its reference. While it is stalled, `stands` is called with the seconds so far."""
 
     async def remove_image(self, image_id: str) -> None:
-        """With all its tags; idempotent."""
+        """Remove the image with all its tags. Idempotent."""
 
     async def open_image(self, image_id: str, pod_uid: str, volume: str) -> FileSystem:
-        """An image's files, for a volume; they stay until `close_images`, also when the image is deleted."""
+        """Expose an image's files for a volume. They remain until `close_images`, even if the image is deleted."""
 
     async def close_images(self, pod_uid: str) -> None:
-        """Those of a pod's volumes; idempotent."""
+        """Release the files of a pod's image volumes. Idempotent."""
 
     def events(self) -> AsyncIterator[str]:
-        """Ids of containers and sandboxes that started or exited, as it happens.
+        """Yield the IDs of containers and sandboxes as they start or exit.
 
-        Raises RuntimeFailure when the stream breaks, with reason UNSUPPORTED where there is none.
+        Raises RuntimeFailure if the stream breaks, with reason UNSUPPORTED if the runtime has no events.
         """

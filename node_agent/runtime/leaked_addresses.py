@@ -1,8 +1,8 @@
-"""Frees addresses that nobody holds: the range would run out, and no pod would start any more.
+"""Frees leaked pod addresses, which would otherwise exhaust the pod CIDR and keep pods from starting.
 
-The runtime lists a sandbox last, when it has its address. What it does not bring to an end, also because it was
-killed, it lists as not ready, and stopping that frees the address. So an address without a sandbox is one whose
-sandbox is being made; where that goes on for minutes it was left behind, by a plug-in that failed or by hand.
+The runtime lists a sandbox only after it has its address. One whose creation failed, even because the runtime was
+killed, is listed as not ready, and stopping it frees the address. So an address without a sandbox belongs to one
+being created; if that lasts minutes, a failed plugin or a manual change has leaked it.
 """
 
 from __future__ import annotations
@@ -20,23 +20,23 @@ LOOK_S: Final = 300.0
 
 
 class AddressLeases(Protocol):
-    """Of this node's pods."""
+    """The address leases of this node's pods."""
 
     def held(self) -> Mapping[str, str]:
-        """For which sandbox, by its id, each is held. Raises OSError."""
+        """Return the sandbox ID for each leased address. Raises OSError on failure."""
 
     def free(self, addresses: Iterable[str]) -> None:
-        """They are nobody's any more. Raises OSError."""
+        """Release the addresses. Raises OSError on failure."""
 
 
 async def leaked_addresses(runtime: Runtime, addresses: AddressLeases) -> dict[str, str]:
-    """Those without a sandbox, with its id. Raises RuntimeFailure, OSError."""
+    """Return the leases whose sandbox does not exist. Raises RuntimeFailure or OSError on failure."""
     there = {sandbox.id for sandbox in await runtime.list_sandboxes()}
     return {address: owner for address, owner in addresses.held().items() if owner not in there}
 
 
 async def free_leaked_addresses(runtime: Runtime, addresses: AddressLeases) -> None:
-    """Until cancelled: whatever was without its sandbox at the last look, too."""
+    """Periodically free the addresses that had no sandbox in two consecutive checks, until cancelled."""
     before: dict[str, str] = {}
     while True:
         await asyncio.sleep(LOOK_S)

@@ -1,4 +1,4 @@
-"""Looks at one pod in the runtime, asking only for what changed: two list calls when nothing did."""
+"""Reads one pod's state from the runtime, fetching only what changed. If nothing did, it costs two list calls."""
 
 from __future__ import annotations
 
@@ -12,17 +12,20 @@ from argosy.node_agent.runtime.pod_state import PodState, observe
 
 class Observer:
     def __init__(self, runtime: Runtime, pod_uid: str, host_ips: Sequence[str] = ()) -> None:
-        """`host_ips` are the addresses of pods in the node's network, which the runtime does not tell."""
+        """Create the observer.
+
+        `host_ips` are the addresses of host-network pods, which the runtime does not report.
+        """
         self._runtime = runtime
         self._uid = pod_uid
         self._host_ips = tuple(host_ips)
         self._containers: dict[str, ContainerStatus] = {}
         self._sandboxes: dict[str, Sandbox] = {}
         self.last = PodState()
-        """What the newest look saw."""
+        """The most recently observed state."""
 
     async def look(self) -> PodState:
-        """Raises RuntimeFailure."""
+        """Return the pod's current state. Raises RuntimeFailure if a runtime call fails."""
         sandboxes: list[Sandbox] = []
         for row in await self._runtime.list_sandboxes(self._uid):
             sandbox = self._sandboxes.get(row.id)
@@ -59,7 +62,7 @@ class Observer:
         return self.last
 
     def _in_order(self, sandbox: Sandbox) -> Sandbox:
-        """A pod's first address is of the family of its node's first, whichever the runtime prefers."""
+        """Sort the sandbox's addresses so that the node's primary IP family comes first."""
         if len(sandbox.ips) < 2 or not self._host_ips:
             return sandbox
         primary = family_of(self._host_ips[0])

@@ -1,7 +1,7 @@
-"""Makes up for what older CNI plug-ins, such as Debian's, leave undone on a pod's link.
+"""Fixes the pod interface settings that older CNI plugins, such as Debian's, leave unset.
 
-Before 1.6 its queue has the length 0, so that a `tc` discipline which takes its limit from there drops every packet.
-Before 1.7 it loses its IPv6 address when it is down for a moment.
+Before 1.6, the queue length is 0, so a `tc` qdisc that takes its limit from it drops every packet. Before 1.7, the
+interface loses its IPv6 address when it goes down briefly.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ _SIOCSIFTXQLEN: Final = 0x8943
 
 
 def mend(sandbox_id: str) -> None:
-    """Of a sandbox in Argosy's own network; others are left alone. The pod does without where it fails."""
+    """Fix the interface of a sandbox in Argosy's own network, leaving others alone. Failures are only logged."""
     try:
         with open(f"{cni_results.FOLDER}/{cni_results.NETWORK_NAME}-{sandbox_id}-{LINK}", "rb") as file:
             links = json.load(file)["result"]["interfaces"]
         path = next(link["sandbox"] for link in links if link.get("sandbox"))
-        with ThreadPoolExecutor(1) as pool:  # a thread that ends there
+        with ThreadPoolExecutor(1) as pool:  # A disposable thread, as it enters the namespace.
             pool.submit(_mend_within, path).result()
     except FileNotFoundError:
         return

@@ -1,4 +1,4 @@
-"""What the runtime says of one pod: its sandboxes and containers, newest first; made afresh for every pass."""
+"""A snapshot of one pod's sandboxes and containers in the runtime, newest first. Each sync takes a new one."""
 
 from __future__ import annotations
 
@@ -12,18 +12,18 @@ from argosy.node_agent.runtime.interface import ContainerStatus, Sandbox, State
 class PodState:
     sandboxes: Sequence[Sandbox] = ()
     containers: Sequence[ContainerStatus] = ()
-    """Of all sandboxes."""
+    """The containers of all the pod's sandboxes."""
     sandbox_of: Mapping[str, str] = field(default_factory=dict)
     """Container id to sandbox id."""
 
     @property
     def sandbox(self) -> Sandbox | None:
-        """The newest."""
+        """The newest sandbox, if any."""
         return self.sandboxes[0] if self.sandboxes else None
 
     @property
     def ready_sandbox(self) -> Sandbox | None:
-        """The newest, when it lives and it is the only one that does."""
+        """The newest sandbox if it is ready, else None."""
         if not self.sandboxes or not self.sandboxes[0].ready:
             return None
         return self.sandboxes[0]
@@ -34,14 +34,14 @@ class PodState:
         return ready.ips if ready else ()
 
     def history(self, name: str) -> list[ContainerStatus]:
-        """Every container of that name, newest first."""
+        """Return every instance of the named container, newest first."""
         return [container for container in self.containers if container.name == name]
 
     def latest(self, name: str) -> ContainerStatus | None:
         return next((container for container in self.containers if container.name == name), None)
 
     def active(self, name: str) -> ContainerStatus | None:
-        """The newest of that name in the ready sandbox."""
+        """Return the newest instance of the named container in the ready sandbox."""
         sandbox = self.ready_sandbox
         if sandbox is None:
             return None
@@ -57,7 +57,7 @@ class PodState:
 def observe(
     sandboxes: Sequence[Sandbox], containers: Sequence[ContainerStatus], sandbox_of: Mapping[str, str]
 ) -> PodState:
-    """Sorts newest first."""
+    """Build a PodState, sorting sandboxes and containers newest first."""
     return PodState(
         tuple(sorted(sandboxes, key=lambda item: (item.created_at, item.attempt), reverse=True)),
         tuple(sorted(containers, key=lambda item: (item.created_at, item.attempt), reverse=True)),

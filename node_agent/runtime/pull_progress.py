@@ -1,7 +1,7 @@
-"""How long an image's pull has stood still: there is no limit for one that moves, and none for unpacking.
+"""Detects stalled image pulls. A pull that is downloading or unpacking has no time limit.
 
-containerd tells what it downloads and unpacks by services of its own. Another runtime does not: its pulls take as
-long as they like.
+containerd reports downloads and unpacking through its own services. Other runtimes do not, so their pulls never time
+out.
 """
 
 from __future__ import annotations
@@ -22,17 +22,17 @@ DOWNLOADS_OF = {"containerd-namespace": "k8s.io"}
 CALL_TIMEOUT_S = 15.0
 LOOK_S = 10.0
 STALL_S = 300.0
-"""A download that stands still for longer is begun again (containerd 1.7's own limit)."""
+"""A download stalled for this long is aborted and retried (containerd 1.7's own limit)."""
 SILENCE_S = 900.0
-"""The same while nothing is downloaded: a registry that does not answer, or a runtime that hangs."""
+"""The limit while nothing is downloading, as with an unresponsive registry or a hung runtime."""
 
 T = TypeVar("T")
 Unpacking = Callable[[], Awaitable[bool]]
-"""Whether layers are being unpacked. Raises RuntimeFailure, RpcError."""
+"""Returns whether layers are being unpacked. May raise RuntimeFailure or RpcError."""
 
 
 async def downloads(channel: Channel) -> dict[str, int] | None:
-    """Bytes that are there, by what is being downloaded; None where the runtime does not tell."""
+    """Return the bytes received for each active download, or None if the runtime does not report them."""
     request = events_pb.ListStatusesRequest().SerializeToString()
     try:
         body = await channel.unary(DOWNLOADS_METHOD, request, timeout_s=CALL_TIMEOUT_S, metadata=DOWNLOADS_OF)
@@ -46,7 +46,7 @@ async def downloads(channel: Channel) -> dict[str, int] | None:
 async def while_it_moves(
     call: Coroutine[Any, Any, T], channel: Channel, unpacking: Unpacking, stands: Callable[[float], None]
 ) -> T:
-    """`stands` hears now and then for how many seconds nothing has moved. Raises RuntimeFailure."""
+    """Await a pull, calling `stands` with the seconds of any stall. Raises RuntimeFailure if it stalls too long."""
     task = asyncio.get_running_loop().create_task(call)
     try:
         before: dict[str, int] = {}

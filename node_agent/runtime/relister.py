@@ -1,6 +1,6 @@
-"""Notices what happens in the runtime, and wakes the pods it happened to (upstream's PLEG).
+"""Detects changes in the runtime and triggers syncs of the affected pods (upstream's PLEG).
 
-Events make it prompt, a relist now and then makes it certain: only the difference of two lists counts.
+Events make it prompt, and periodic relists make it reliable: only the difference between two lists counts.
 """
 
 from __future__ import annotations
@@ -19,27 +19,26 @@ log = logs.get("node_agent.runtime.relister")
 
 WITHOUT_EVENTS_S = 1.0
 SETTLE_S = (0.005, 0.05, 0.2, 1.0)
-"""After an event: containerd tells of an exit before its CRI part has seen it."""
+"""The relist delays after an event, since containerd reports an exit before its CRI plugin has seen it."""
 EVENTS_RETRY_S = 1.0
 MAX_AWAITED = 10_000
 
 Snapshot = dict[str, dict[str, object]]
-"""What is known of each pod: id to state."""
+"""The states of each pod's sandboxes and containers, by pod UID and ID."""
 
 
 @dataclass(frozen=True)
 class _Awaited:
-    """One container or sandbox that events were about, until a list shows what they told."""
+    """A container or sandbox with events that no relist has reflected yet."""
 
     before: object
     """The state when the first event came."""
     events: int = 1
     lists: int = 0
-    """Made since the last event."""
+    """The number of relists since the last event."""
 
     def seen(self, state: object) -> bool:
-        """A start and an exit in quick succession are seen when it has ended: a list that shows it running was made
-        between them."""
+        """Return whether `state` reflects the events. After both a start and an exit, only a stopped state does."""
         return state != self.before and (self.events < 2 or state not in (State.CREATED, State.RUNNING, True))
 
 
@@ -52,7 +51,7 @@ class Relister:
         changed: Callable[[str], None],
         metrics: AgentMetrics | None = None,
     ) -> None:
-        """`changed` gets the uid of a pod in which something happened."""
+        """Create the relister. `changed` is called with the UID of each pod whose state changed."""
         self._metrics = metrics or AgentMetrics()
         self._begun_s: float | None = None
         """When the last list was begun, on the monotonic clock."""
@@ -62,21 +61,21 @@ class Relister:
         self._changed = changed
         self._snapshot: Snapshot = {}
         self._states: dict[str, object] = {}
-        """The same by id alone, as events have it."""
+        """The snapshot's states by ID alone, which is all that events carry."""
         self._awaited: dict[str, _Awaited] = {}
-        """Containers and sandboxes that events were about."""
+        """The containers and sandboxes whose events are not yet reflected."""
         self._notice = asyncio.Event()
         self._flowing = False
-        """Events come, so that lists may be rare."""
+        """Whether the event stream works, so that relists can be infrequent."""
         self.healthy_at: float | None = None
-        """When the runtime last answered, on the monotonic clock."""
+        """The monotonic time of the last successful relist."""
         self.error = ""
-        """Why the last list failed; `containers` and `sandboxes` are older then, and nobody is to judge by them."""
+        """Why the last relist failed. If set, `containers` and `sandboxes` are stale and must not be relied on."""
         self.containers: list[Container] = []
         self.sandboxes: list[Sandbox] = []
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Relist periodically and after events, until cancelled."""
         listening = background.keep_running(self._listen, "runtime events")
         try:
             while True:
@@ -93,11 +92,11 @@ class Relister:
             await asyncio.gather(listening, return_exceptions=True)
 
     def states_of(self, pod_uid: str) -> Mapping[str, object]:
-        """By id, as of the last list: whether a sandbox is ready, a container's State."""
+        """Return a pod's states by ID from the last relist: readiness for a sandbox, State for a container."""
         return self._snapshot.get(pod_uid, {})
 
     async def _settle(self) -> None:
-        """Relist until everything that an event was about shows it, or was given time enough."""
+        """Relist until every event is reflected or has used up its retries."""
         while self._awaited:
             await asyncio.sleep(SETTLE_S[min(each.lists for each in self._awaited.values())])
             await self.relist()
@@ -108,7 +107,7 @@ class Relister:
             }
 
     async def relist(self) -> None:
-        """Compare with the last list and tell of what differs. A runtime that is away is remembered, not raised."""
+        """List the runtime's state and report the pods that changed. A failure is stored in `error`, not raised."""
         begun_s, before_s = self._host.clock.monotonic(), self._begun_s
         self._begun_s = begun_s
         if before_s is not None:

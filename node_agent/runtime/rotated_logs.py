@@ -1,6 +1,7 @@
-"""A container's rotated logs: N.log.1, N.log.2, … beside N.log, the newest with the highest number, others packed.
+"""Finds and compresses a container's rotated logs: N.log.1, N.log.2, … beside N.log.
 
-`LogRotator` rotates and packs, who follows a log passes through them all. Upstream: pkg/kubelet/logs.
+The newest has the highest number and stays uncompressed. `LogRotator` rotates and compresses, and a log follower
+reads through them all. Upstream: pkg/kubelet/logs.
 """
 
 from __future__ import annotations
@@ -15,14 +16,14 @@ from argosy.files import atomic_file
 
 PACKED: Final = ".gz"
 _GONE: Final = " (deleted)"
-"""What the kernel adds to the name of an open file that has none any more."""
+"""The suffix that the kernel adds to the name of an open file that was deleted."""
 
 
 def old_logs(log_path: str) -> dict[int, str]:
-    """The files by their numbers, the oldest first. Raises OSError."""
+    """Return the rotated logs by number, oldest first. Raises OSError if the directory cannot be listed."""
     folder, base = os.path.split(log_path)
     found: dict[int, str] = {}
-    # Where packing was cut short there are both, and the one that is not packed comes last.
+    # Interrupted compression leaves both files. In this order the uncompressed one wins.
     for name in sorted(os.listdir(folder), reverse=True):
         number = _number(name, base)
         if number:
@@ -31,13 +32,13 @@ def old_logs(log_path: str) -> dict[int, str]:
 
 
 def _number(name: str, base: str) -> int:
-    """0 for a file that is no rotated log."""
+    """Return a file's rotation number, or 0 if it is not a rotated log."""
     text = name.removeprefix(base + ".").removesuffix(PACKED)
     return int(text) if name.startswith(base + ".") and text.isdecimal() else 0
 
 
 def pack(log_path: str) -> None:
-    """All but the newest, which is still read most. Raises OSError."""
+    """Compress all rotated logs but the newest, which is read most. Raises OSError on failure."""
     for path in list(old_logs(log_path).values())[:-1]:
         if path.endswith(PACKED):
             continue
@@ -51,13 +52,13 @@ def pack(log_path: str) -> None:
 
 
 def number_of(fd: int, log_path: str) -> int:
-    """The number that an open log has by now, also when it was packed or dropped since; 0: it was not rotated."""
+    """Return an open log's rotation number, even if it was since compressed or deleted, or 0 if not rotated."""
     name = os.readlink(f"/proc/self/fd/{fd}").removesuffix(_GONE)
     return _number(os.path.basename(name), os.path.basename(log_path))
 
 
 def successor(fd: int, log_path: str, number: int) -> tuple[int, str]:
-    """(number, path) of the log after the open one, which has this number; no path while there is none."""
+    """Return (number, path) of the log that follows the open one. The path is empty if there is none yet."""
     if number:
         for other, path in old_logs(log_path).items():
             if other > number:
@@ -70,7 +71,7 @@ def successor(fd: int, log_path: str, number: int) -> tuple[int, str]:
 
 
 def open_log(path: str) -> int:
-    """A file descriptor of its text. Raises OSError, EOFError."""
+    """Return a file descriptor for the log's uncompressed text. Raises OSError or EOFError on failure."""
     if not path.endswith(PACKED):
         return os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     with gzip.open(path, "rb") as source, tempfile.TemporaryFile(dir=os.path.dirname(path)) as plain:

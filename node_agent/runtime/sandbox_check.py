@@ -29,7 +29,7 @@ UID: Final = "argosy-sandbox-check"
 POLL_S: Final = 0.05
 FIRST_RETRY_S: Final = 0.25
 MAX_RETRY_S: Final = 10.0
-"""Also the least time between two checks of a runtime that works."""
+"""The maximum backoff, and the minimum time between two checks of a working runtime."""
 PENDING: Final = "container runtime not ready: it has not started a sandbox yet"
 
 _OF_OCI_RUNTIME: Final = re.compile(r"OCI runtime|failed to (create|start) (shim|containerd task)|shim binary")
@@ -40,7 +40,7 @@ _SHORTAGE: Final = re.compile(
 
 @dataclass(frozen=True)
 class Settings:
-    """What the check needs to know about its node."""
+    """The node settings that the sandbox check needs."""
 
     file: str
     """Where the outcome is kept. It must be gone after a reboot."""
@@ -58,7 +58,7 @@ def _is_broken(failure: rt.RuntimeFailure) -> bool:
 
 
 class SandboxCheck:
-    """`run` keeps `problem` and `handler` up to date."""
+    """The sandbox check. `run` keeps `problem` and `handler` up to date."""
 
     def __init__(self, runtime: rt.Runtime, settings: Settings) -> None:
         self.problem = PENDING

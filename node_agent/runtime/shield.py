@@ -1,7 +1,7 @@
-"""Calls to a runtime that end by themselves, although who waits for them is cancelled.
+"""Decorators that let a runtime call finish even if its caller is cancelled.
 
-A call that is cut off half-way leaves a process, a mount or an address behind, and a container that says "context
-canceled". So every method of a `Runtime` that changes something is one of these two; its own time-out bounds it.
+An interrupted call leaks a process, a mount or an address, and leaves a container that reports "context canceled". So
+every mutating `Runtime` method uses one of these two, and is bounded by its own timeout.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ T = TypeVar("T")
 Call = Coroutine[Any, Any, T]
 
 _LEFT: Final[set[asyncio.Task[Any]]] = set()
-"""The event loop itself holds tasks by weak references only."""
+"""Strong references to running calls, because the event loop holds tasks only weakly."""
 
 
 def finish_despite_cancel(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
-    """Who is cancelled while it waits goes when the call has ended, so that whoever comes next sees what it did."""
+    """Delay the caller's cancellation until the call has finished, so that later code sees its effect."""
 
     @functools.wraps(method)
     async def call(*args: P.args, **kwargs: P.kwargs) -> T:
@@ -51,7 +51,7 @@ def finish_despite_cancel(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
 
 
 def left_running(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
-    """Who is cancelled while it waits goes at once, and the call goes on: for those that may take long."""
+    """Let a cancelled caller leave at once while the call continues. Use it for calls that may take long."""
 
     @functools.wraps(method)
     async def call(*args: P.args, **kwargs: P.kwargs) -> T:

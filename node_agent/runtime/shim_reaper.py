@@ -20,7 +20,7 @@ CHECKS: Final = 3
 
 
 async def reap_shims(runtime: Runtime, shims: Shims, wanted: Callable[[], Mapping[str, str]]) -> None:
-    """Run until cancelled. `wanted` maps the containers and sandboxes that should keep running to their sandboxes."""
+    """Reap shims until cancelled. `wanted` maps the IDs that should keep running to their sandboxes' IDs."""
     suspects: Counter[tuple[int, str]] = Counter()
     while True:
         await asyncio.sleep(CHECK_S)

@@ -1,1 +1,1 @@
-"""Which CPUs and which memory a container gets, and how near to each other and to its devices they are; pure."""
+"""Pure logic that picks a container's CPUs and memory and aligns them with its devices on NUMA nodes."""

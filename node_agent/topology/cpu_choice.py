@@ -1,7 +1,7 @@
-"""Which of the free CPUs a container gets, so that it shares as little hardware with others as can be.
+"""Chooses a container's exclusive CPUs so that it shares as little hardware as possible with others.
 
-The choices are upstream's (pkg/kubelet/cm/cpumanager, `cpu_assignment.go`): whole NUMA nodes and sockets first, then
-whole cores, then threads, and each from the part that has least left, which keeps large parts whole for others.
+It follows upstream (pkg/kubelet/cm/cpumanager, `cpu_assignment.go`): whole NUMA nodes and sockets first, then whole
+cores, then threads. Each comes from the part with the fewest free CPUs, which keeps large parts whole for others.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ Cpus = frozenset[int]
 
 class _Choice:
     def __init__(self, layout: Layout, free: Cpus, count: int) -> None:
-        """Raises Unexpected."""
+        """Start a selection of `count` CPUs. Raises Unexpected if too few are free."""
         if count > len(free):
             raise Unexpected(
                 f"not enough cpus available to satisfy request: requested={count}, available={len(free)}"
@@ -29,7 +29,7 @@ class _Choice:
         self.taken: Cpus = frozenset()
         sockets, numa = (len(self._parts(layout.cpus, level)) for level in ("socket", "numa"))
         self.levels = ("numa", "socket") if sockets >= numa else ("socket", "numa")
-        """The larger kind of part first."""
+        """The NUMA and socket levels, the larger first."""
 
     @property
     def lacking(self) -> int:
@@ -46,7 +46,7 @@ class _Choice:
         return found
 
     def fullest_first(self, *levels: str) -> list[int]:
-        """The free CPUs, by how few are left in their part of each level in turn."""
+        """Return the free CPUs, ordered by how few are free in their part at each level in turn."""
         parts = [(level, self._parts(self.free, level)) for level in levels]
 
         def rank(number: int) -> list[tuple[int, int]]:
@@ -56,20 +56,22 @@ class _Choice:
         return sorted(sorted(self.free), key=rank)
 
     def parts(self, *levels: str) -> list[int]:
-        """Those of the last level that have free CPUs, in that order."""
+        """Return the parts at the last level that have free CPUs, fullest first."""
         return list(
             dict.fromkeys(getattr(self._layout.cpus[each], levels[-1]) for each in self.fullest_first(*levels))
         )
 
     def take_whole(self, *levels: str) -> None:
-        """Parts of the last level that are all free, while they are not too large."""
+        """Take the entirely free parts at the last level that fit within the remaining count."""
         whole = self._parts(self._layout.cpus, levels[-1])
         for part in self.parts(*levels):
             if len(whole[part]) <= self.lacking and self.free.issuperset(whole[part]):
                 self.take(whole[part])
 
     def take_by_cache(self) -> None:
-        """Whole caches, and the rest within one, if any has it in as few cores as an empty one would."""
+        """Take whole L3 caches, then the rest from a single cache if one can supply it in the minimum number of
+        cores.
+        """
         threads, levels = self._layout.threads_per_core, (*self.levels[: self.levels.index("numa") + 1], "cache")
         for cache in self.parts(*levels):
             self.take_whole(*levels)
@@ -81,7 +83,7 @@ class _Choice:
 
 
 def packed(layout: Layout, free: Cpus, count: int, *, by_cache: bool = False) -> Cpus:
-    """Raises Unexpected."""
+    """Return `count` CPUs, packed as tightly as possible. Raises Unexpected if too few are free."""
     choice = _Choice(layout, free, count)
     choice.take_whole(choice.levels[0])
     choice.take_whole(*choice.levels)
@@ -93,8 +95,11 @@ def packed(layout: Layout, free: Cpus, count: int, *, by_cache: bool = False) ->
 
 
 def distributed(layout: Layout, free: Cpus, count: int, step: int) -> Cpus:
-    """In even shares from as few NUMA nodes as it takes, `step` CPUs at a time; of several such ways the one that
-    leaves the nodes most alike. Packed where there is none. Raises Unexpected."""
+    """Return `count` CPUs spread evenly, in units of `step`, over as few NUMA nodes as possible.
+
+    Of several options, it picks the one that leaves the nodes most balanced, and falls back to `packed` if there is
+    none. Raises Unexpected if too few CPUs are free.
+    """
     choice = _Choice(layout, free, count)
     if count == 0 or count % step:
         return packed(layout, free, count)
@@ -113,7 +118,7 @@ def distributed(layout: Layout, free: Cpus, count: int, step: int) -> Cpus:
 
 
 def _shares(nodes: Sequence[int], room: dict[int, int], count: int, step: int) -> Iterator[dict[int, int]]:
-    """The ways for all of `nodes` to give an even share, and for some of them to give what is left over in turn."""
+    """Yield each way to take an even share from all `nodes`, with the remainder taken round-robin from some."""
     even = count // len(nodes) // step * step
     if any(room[node] < even for node in nodes):
         return

@@ -1,5 +1,7 @@
-"""The CPU manager's policy `static`: containers of Guaranteed pods that ask for whole CPUs have them to themselves,
-and all others share the rest (KEP-3570). Messages are upstream's."""
+"""The CPU manager's `static` policy (KEP-3570), with upstream's messages.
+
+Containers of Guaranteed pods that request whole CPUs get them exclusively, and all others share the rest.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,7 @@ from argosy.objects.types import JsonObject
 
 
 def exclusive_count(pod: JsonObject, container: JsonObject | None = None) -> int:
-    """How many CPUs a container is to have to itself; without one, the pod at its peak."""
+    """Return the number of exclusive CPUs for a container, or for the pod's peak if `container` is None."""
 
     def of(item: JsonObject) -> dict[str, int]:
         request = amount(item, "requests", "cpu")
@@ -24,7 +26,7 @@ def exclusive_count(pod: JsonObject, container: JsonObject | None = None) -> int
 
 class StaticCpus:
     def __init__(self, layout: Layout, given: settings.Settings) -> None:
-        """Raises ValueError for a reservation that this machine cannot meet."""
+        """Reserve the system's CPUs. Raises ValueError if this machine cannot meet the reservation."""
         self.layout = layout
         self.options = given.cpu_options
         self._all = frozenset(layout.cpus)
@@ -37,17 +39,16 @@ class StaticCpus:
         if settings.STRICT_RESERVATION in self.options and not self.allocatable:
             raise ValueError(f"all CPUs are reserved, and {settings.STRICT_RESERVATION} leaves none for pods")
         self.held: dict[str, dict[str, Cpus]] = {}
-        """By pod uid and container name."""
+        """The exclusive CPUs by pod UID and container name."""
 
     @property
     def free(self) -> Cpus:
-        """Those that can still become exclusive."""
+        """The CPUs still available for exclusive use."""
         return self.allocatable.difference(*(cpus for pod in self.held.values() for cpus in pod.values()))
 
     @property
     def shared(self) -> Cpus:
-        """Where all other containers run. A container cannot be without CPUs: with the last free one gone, not
-        even a strict reservation holds."""
+        """The shared pool. If no CPU is free, it includes the reserved ones even under strict reservation."""
         free = self.free
         return free if free and settings.STRICT_RESERVATION in self.options else free | self._reserved
 
@@ -69,7 +70,7 @@ class StaticCpus:
         return [hints_for(nodes, lambda some: len(self.layout.on(some)) >= count, holds)]
 
     def assign(self, pod: JsonObject, container: JsonObject, hint: Hint) -> None:
-        """For a container that `wants`. Raises Refusal."""
+        """Assign exclusive CPUs to a container for which `wants` is true. Raises Refusal if that is impossible."""
         count, uid = exclusive_count(pod, container), meta.uid(pod)
         usable = self.free | requests.reusable(pod, self.held.get(uid, {}))
         if settings.FULL_CORES in self.options:
@@ -80,7 +81,10 @@ class StaticCpus:
         self.held.setdefault(uid, {})[container["name"]] = chosen
 
     def _whole_cores(self, usable: Cpus, count: int) -> Cpus:
-        """Without the siblings of reserved CPUs. Raises Refusal."""
+        """Return `usable` without the siblings of reserved CPUs.
+
+        Raises Refusal if whole cores cannot supply `count`.
+        """
         threads, cpus = self.layout.threads_per_core, self.layout.cpus
         reserved_cores = {cpus[number].core for number in self._reserved}
         whole = frozenset(number for number in usable if cpus[number].core not in reserved_cores)
@@ -102,12 +106,12 @@ class StaticCpus:
         return cpu_choice.packed(self.layout, free, count, by_cache=settings.BY_CACHE in self.options)
 
     def state(self) -> JsonObject:
-        """As upstream's file `cpu_manager_state` has it."""
+        """Return the state in the format of upstream's `cpu_manager_state`."""
         entries = {uid: {name: format_list(cpus) for name, cpus in pod.items()} for uid, pod in self.held.items()}
         return {"policyName": "static", "defaultCpuSet": format_list(self.shared), "entries": entries}
 
     def restore(self, state: JsonObject) -> None:
-        """Without pods that had CPUs which are gone or reserved by now. Raises what a damaged state does."""
+        """Restore the state, dropping pods whose CPUs are now gone or reserved. Parse errors propagate."""
         entries = state.get("entries") or {}
         found = {uid: {name: parse_list(text) for name, text in pod.items()} for uid, pod in entries.items()}
         self.held = {uid: pod for uid, pod in found.items() if all(cpus <= self.allocatable for cpus in pod.values())}

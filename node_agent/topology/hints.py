@@ -1,6 +1,7 @@
-"""The topology manager's decision: on which NUMA nodes a container's resources are to be (KEP-693).
+"""The topology manager, which decides on which NUMA nodes a container's resources go (KEP-693).
 
-Each manager says where it could serve a request, as hints. The policy merges them into one, or refuses the pod.
+Each resource manager offers hints that say where it could satisfy a request. The policy merges them into one, or
+rejects the pod.
 """
 
 from __future__ import annotations
@@ -13,11 +14,11 @@ from typing import Final
 from argosy.node_agent.topology.layout import Layout
 
 Nodes = frozenset[int]
-"""NUMA nodes."""
+"""A set of NUMA nodes."""
 
 
 class Refusal(Exception):
-    """A pod cannot have what it asks for."""
+    """A pod's resources cannot be allocated."""
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)
@@ -26,7 +27,9 @@ class Refusal(Exception):
 
 
 class Unexpected(Refusal):
-    """Upstream's word for every refusal that has no reason of its own: the scheduler had thought that it fits."""
+    """Upstream's UnexpectedAdmissionError: any other failure to allocate for a pod that the scheduler thought would
+    fit.
+    """
 
     def __init__(self, cause: str) -> None:
         super().__init__("UnexpectedAdmissionError", f"Allocate failed due to {cause}, which is unexpected")
@@ -36,16 +39,16 @@ class Unexpected(Refusal):
 @dataclass(frozen=True)
 class Hint:
     nodes: Nodes | None
-    """None: anywhere."""
+    """The NUMA nodes; None means any."""
     preferred: bool
-    """Not even an empty machine could do with fewer nodes."""
+    """Whether this uses no more nodes than an empty machine would need."""
 
 
 ANYWHERE: Final = Hint(None, preferred=False)
 
 
 def subsets(nodes: Iterable[int]) -> Iterator[Nodes]:
-    """Smallest first."""
+    """Yield all non-empty subsets of the nodes, smallest first."""
     listed = sorted(nodes)
     for size in range(1, len(listed) + 1):
         yield from map(frozenset, itertools.combinations(listed, size))
@@ -54,27 +57,30 @@ def subsets(nodes: Iterable[int]) -> Iterator[Nodes]:
 def hints_for(
     nodes: Iterable[int], could_hold: Callable[[Nodes], bool], holds: Callable[[Nodes], bool]
 ) -> list[Hint]:
-    """One for each set of `nodes` that `holds` a request now; `could_hold` says the same of an empty machine."""
+    """Return a hint for each subset of `nodes` that `holds` the request now.
+
+    `could_hold` assumes an empty machine.
+    """
     sets = list(subsets(nodes))
     least = next((len(each) for each in sets if could_hold(each)), len(sets[-1]) if sets else 0)
     return [Hint(each, len(each) == least) for each in sets if holds(each)]
 
 
 def width(nodes: Nodes) -> tuple[int, int]:
-    """Fewer nodes are narrower, and of as many those with lower numbers."""
+    """Return a sort key that prefers fewer nodes, then lower node numbers."""
     return len(nodes), sum(1 << node for node in nodes)
 
 
 @dataclass(frozen=True)
 class TopologyPolicy:
-    """`best-effort`, `restricted` or `single-numa-node`."""
+    """A topology manager policy: `best-effort`, `restricted` or `single-numa-node`."""
 
     name: str
     layout: Layout
     prefers_closest: bool = False
 
     def decide(self, offers: Sequence[Sequence[Hint]]) -> Hint:
-        """`offers` has the hints of each resource that cares where it is. Raises Refusal."""
+        """Merge each resource's hints into the best one. Raises Refusal if the policy cannot be satisfied."""
         offers = [offer or [ANYWHERE] for offer in offers]
         if self.name == "single-numa-node":
             offers = [[hint for hint in offer if hint.preferred and len(hint.nodes or ()) == 1] for offer in offers]
@@ -86,7 +92,7 @@ class TopologyPolicy:
         return best
 
     def _best(self, offers: Sequence[Sequence[Hint]]) -> Hint:
-        # Merged one resource at a time, without doubles: all combinations of three on 8 nodes would be 16 million.
+        # Merge one resource at a time and deduplicate: the full product of three on 8 nodes has 16 million entries.
         merged = {Hint(None, preferred=True)}
         for offer in offers:
             merged = {_both(left, right) for left in merged for right in offer}
@@ -95,7 +101,9 @@ class TopologyPolicy:
         needed = max((min((len(hint.nodes or ()) for hint in offer), default=0) for offer in offers), default=0)
 
         def rank(candidate: tuple[Nodes, bool]) -> tuple[float, ...]:
-            """Without a preferred one: as many nodes as the widest resource needs, else fewer, else more."""
+            """Rank preferred hints first. Of the rest, prefer the widest resource's node count, then fewer, then
+            more.
+            """
             nodes, preferred = candidate
             miss = (0, 0) if preferred else (len(nodes) > needed, abs(len(nodes) - needed))
             return (not preferred, *miss, len(nodes), self._distance(nodes), *width(nodes))

@@ -1,4 +1,4 @@
-"""How a machine is built, as data: its CPUs with what they share, and its NUMA nodes with their memory."""
+"""A machine's topology as data: its CPUs and what they share, and its NUMA nodes and their memory."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 MAX_CPUS: Final = 8192
-"""The most that Linux can be built for."""
+"""The most CPUs that Linux can be built for."""
 _RANGE: Final = re.compile(r"(\d+)(?:-(\d+))?", re.ASCII)
 
 
@@ -18,7 +18,7 @@ class Cpu:
     """One hardware thread."""
 
     core: int
-    """The lowest of the CPUs that are threads of the same core."""
+    """The core's ID, which is the lowest CPU number among its threads."""
     socket: int = 0
     numa: int = 0
     cache: int = 0
@@ -28,9 +28,9 @@ class Cpu:
 @dataclass(frozen=True)
 class NumaNode:
     memory: Mapping[str, int]
-    """Bytes by resource: `memory`, which is without the huge pages, and `hugepages-SIZE`."""
+    """Bytes by resource: `memory`, which excludes huge pages, and `hugepages-SIZE`."""
     distances: Mapping[int, int] = field(default_factory=dict)
-    """To each NUMA node, as the firmware tells them: 10 to itself."""
+    """The firmware's distance to each NUMA node; 10 to itself."""
 
 
 @dataclass(frozen=True)
@@ -43,13 +43,13 @@ class Layout:
         return len(self.cpus) // len({cpu.core for cpu in self.cpus.values()})
 
     def on(self, nodes: Iterable[int]) -> frozenset[int]:
-        """The CPUs of these NUMA nodes."""
+        """Return the CPUs of these NUMA nodes."""
         wanted = set(nodes)
         return frozenset(number for number, cpu in self.cpus.items() if cpu.numa in wanted)
 
 
 def parse_list(text: str) -> frozenset[int]:
-    """`0-2,5`, as the kernel writes CPUs and NUMA nodes. Raises ValueError."""
+    """Parse a kernel list of CPUs or NUMA nodes, such as `0-2,5`. Raises ValueError if it is malformed."""
     found: set[int] = set()
     for part in filter(None, "".join(text.split()).split(",")):
         match = _RANGE.fullmatch(part)

@@ -1,8 +1,8 @@
-"""The memory manager's policy `Static`: containers of Guaranteed pods get their memory and huge pages from as few
-NUMA nodes as can be, and no node is promised more than it has (KEP-1769). Messages are upstream's.
+"""The memory manager's `Static` policy (KEP-1769), with upstream's messages.
 
-The kernel spreads a container's pages over its nodes as it likes. So nodes that serve one container together are a
-group, which serves others only as that same group.
+Containers of Guaranteed pods get their memory and huge pages from as few NUMA nodes as possible, and no node is
+overcommitted. The kernel spreads a container's pages freely over its nodes, so nodes that serve one container
+together form a group, which serves other containers only as a whole.
 """
 
 from __future__ import annotations
@@ -37,7 +37,9 @@ def _requested(container: JsonObject) -> dict[str, int]:
 
 class StaticMemory:
     def __init__(self, layout: Layout, reserved: Mapping[int, Mapping[str, int]]) -> None:
-        """`reserved`: bytes by NUMA node and resource. Raises ValueError where the machine lacks them."""
+        """Set aside `reserved`, in bytes by NUMA node and resource. Raises ValueError if the machine lacks that
+        memory.
+        """
         for node, amounts in reserved.items():
             if node not in layout.numa:
                 raise ValueError(f"reservedMemory names the NUMA node {node}, which this machine does not have")
@@ -51,13 +53,13 @@ class StaticMemory:
             for name, size_bytes in numa.memory.items()
         ]
         self.held: dict[str, dict[str, list[Block]]] = {}
-        """By pod uid and container name. A passing container's shrink by what later ones take over."""
+        """The blocks by pod UID and container name. An init container's shrink as later containers reuse them."""
 
     def wants(self, pod: JsonObject, container: JsonObject | None = None) -> bool:
         return requests.is_pinned(pod) and (container is None or bool(_requested(container)))
 
     def hints(self, pod: JsonObject, container: JsonObject | None) -> list[list[Hint]]:
-        """As upstream, none where nothing fits: `assign` then says what is lacking."""
+        """Return the hints. As upstream, there are none if nothing fits, and `assign` then reports the error."""
         found = self._hints(pod, requests.asked(pod, container, _requested)) if self.wants(pod) else []
         return [found] if found else []
 
@@ -82,7 +84,10 @@ class StaticMemory:
         return hints_for(self._nodes, lambda nodes: all(whole(nodes, name) >= asked[name] for name in asked), holds)
 
     def assign(self, pod: JsonObject, container: JsonObject, hint: Hint) -> None:
-        """On the hint's nodes, and on more if those are too few. Raises Refusal."""
+        """Assign memory on the hint's nodes, adding more if they are too small.
+
+        Raises Refusal if that is impossible.
+        """
         asked = _requested(container)
         fitting = [
             (each.nodes, each.preferred)
@@ -109,7 +114,7 @@ class StaticMemory:
         own[container["name"]] = [Block(name, size_bytes, nodes) for name, size_bytes in asked.items()]
 
     def state(self) -> JsonObject:
-        """As upstream's file `memory_manager_state` has it, without the sums by node."""
+        """Return the state in the format of upstream's `memory_manager_state`, without the per-node totals."""
 
         def written(block: Block) -> JsonObject:
             return {"numaAffinity": sorted(block.nodes), "type": block.resource, "size": block.size_bytes}
@@ -118,7 +123,7 @@ class StaticMemory:
         return {"policyName": "Static", "entries": entries}
 
     def restore(self, state: JsonObject) -> None:
-        """Without pods that had memory of nodes which are gone. Raises what a damaged state does."""
+        """Restore the state, dropping pods with memory on NUMA nodes that are gone. Parse errors propagate."""
 
         def read(block: JsonObject) -> Block:
             return Block(str(block["type"]), int(block["size"]), frozenset(block["numaAffinity"]))

@@ -1,4 +1,4 @@
-"""What the managers of CPUs, memory and devices all ask of a pod."""
+"""Helpers that the CPU, memory and device managers share to read a pod's requests."""
 
 from __future__ import annotations
 
@@ -15,32 +15,32 @@ T = TypeVar("T")
 
 
 def in_order(pod: JsonObject) -> list[JsonObject]:
-    """Its containers as they start; ephemeral ones ask for nothing."""
+    """Return the pod's containers in start order, without ephemeral ones, which request nothing."""
     spec = meta.spec(pod)
     return [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]
 
 
 def passing(pod: JsonObject) -> list[str]:
-    """The init containers that end before the next container starts, which may have what they had."""
+    """Return the names of the non-sidecar init containers, whose resources later containers may reuse."""
     return [item["name"] for item in meta.spec(pod).get("initContainers") or () if not is_sidecar(item)]
 
 
 def reusable(pod: JsonObject, held: Mapping[str, Iterable[T]]) -> frozenset[T]:
-    """Of what a pod's containers hold, by their names, what only passing ones do."""
+    """Return the items in `held`, keyed by container name, that only non-sidecar init containers hold."""
     names = passing(pod)
     lasting = {item for name, items in held.items() if name not in names for item in items}
     return frozenset(item for name in names for item in held.get(name, ()) if item not in lasting)
 
 
 def is_pinned(pod: JsonObject) -> bool:
-    """Whether its containers get CPUs and memory of their own; not where the pod has one budget for them all."""
+    """Return whether the pod is eligible for exclusive CPUs and memory: Guaranteed, without pod-level resources."""
     return qos_class(pod) == GUARANTEED and not says_for_itself(pod, "requests", "limits")
 
 
 def asked(
     pod: JsonObject, container: JsonObject | None, of: Callable[[JsonObject], dict[str, int]]
 ) -> dict[str, int]:
-    """What `of` says of one container; without one, of the whole pod at its peak."""
+    """Return `of(container)`, or its peak over the whole pod if `container` is None."""
     if container is not None:
         return of(container)
     spec = {key: meta.spec(pod).get(key) for key in ("containers", "initContainers")}

@@ -1,4 +1,4 @@
-"""What the agent's flags say of reservations and of the three managers, read and checked against each other."""
+"""Parses and cross-checks the flags for reservations and for the CPU, memory and topology managers."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ DISTRIBUTE: Final = "distribute-cpus-across-numa"
 STRICT_RESERVATION: Final = "strict-cpu-reservation"
 BY_CACHE: Final = "prefer-align-cpus-by-uncorecache"
 CPU_OPTIONS: Final = (FULL_CORES, DISTRIBUTE, STRICT_RESERVATION, BY_CACHE)
-"""Those that a kubelet has without a feature gate being switched on."""
+"""The options that upstream's kubelet supports without enabling a feature gate."""
 CLOSEST: Final = "prefer-closest-numa-nodes"
 MOST_NODES: Final = "max-allowable-numa-nodes"
 MOST_NODES_DEFAULT: Final = 8
@@ -26,13 +26,13 @@ MOST_NODES_DEFAULT: Final = 8
 @dataclass(frozen=True)
 class Settings:
     reserved: Mapping[str, quantity.Quantity]
-    """Kept from pods, by `--kube-reserved` and `--system-reserved` together."""
+    """The sum of `--kube-reserved` and `--system-reserved`."""
     reserved_cpus: frozenset[int]
-    """Where there are any, they stand for the amount of CPU in `reserved`."""
+    """The explicitly reserved CPUs. If there are any, they replace the CPU amount in `reserved`."""
     reserved_memory: Mapping[int, Mapping[str, int]]
     """Bytes by NUMA node and resource."""
     cpu_options: frozenset[str]
-    """Those that are on."""
+    """The CPU policy options that are enabled."""
     prefers_closest: bool
     most_numa_nodes: int
 
@@ -42,7 +42,7 @@ class Settings:
 
 
 def read(config: Config) -> Settings:
-    """Raises ValueError naming the flag that cannot be."""
+    """Parse the flags. Raises ValueError, naming the invalid flag."""
     reserved: dict[str, quantity.Quantity] = {}
     for flag, items in (("--kube-reserved", config.kube_reserved), ("--system-reserved", config.system_reserved)):
         for name, text in _pairs(flag, items, RESERVABLE).items():

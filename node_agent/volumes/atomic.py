@@ -1,10 +1,10 @@
-"""Writes a volume's files so that readers see all of an update or nothing of it.
+"""Writes a volume's files so that readers see either all of an update or none of it.
 
-    VOLUME/..2026_11_24_00_10_22.1   the files
-    VOLUME/..data                    link to that folder; an update renames a new link over it
-    VOLUME/KEY                       link to ..data/KEY, one per top-level name
+- `VOLUME/..2026_11_24_00_10_22.1`: the files
+- `VOLUME/..data`: a symlink to that directory, which an update replaces by a rename
+- `VOLUME/KEY`: a symlink to `..data/KEY`, one per top-level name
 
-Upstream's layout (pkg/volume/util/atomic_writer.go): programs watch ..data.
+This is upstream's layout (pkg/volume/util/atomic_writer.go), because programs watch `..data`.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ _NEW_DATA = "..data_tmp"
 
 
 def is_written(volume: str) -> bool:
-    """Whether the volume has contents, by this agent or one before it."""
+    """Return whether this or a previous kubelet has written the volume's contents."""
     return os.path.islink(os.path.join(volume, DATA))
 
 
 def read(volume: str) -> dict[str, Entry]:
-    """What is in the volume now."""
+    """Return the volume's current files."""
     try:
         current = os.path.join(volume, os.readlink(os.path.join(volume, DATA)))
     except OSError:
@@ -44,10 +44,10 @@ def read(volume: str) -> dict[str, Entry]:
 
 
 def write(volume: str, payload: Payload, group: int | None, now: float) -> bool:
-    """Make the volume hold exactly `payload`; whether anything changed. Raises OSError."""
+    """Make the volume hold exactly `payload`, and return whether anything changed. Raises OSError on failure."""
     wanted = {path: _with_group(entry, group) for path, entry in payload.items()}
     if is_written(volume) and read(volume) == wanted:
-        _link_names(volume, wanted)  # an agent may have ended before it did
+        _link_names(volume, wanted)  # A previous kubelet may have died before linking.
         return False
     os.makedirs(volume, mode=0o777, exist_ok=True)
     stamp = ".." + rfc3339(now).replace("-", "_").replace("T", "_").replace(":", "_").rstrip("Z")

@@ -1,6 +1,6 @@
-"""Looks at paths that may never answer, as those of a file server that is away: only who waits for them is held up.
+"""Runs filesystem calls that may hang forever, as on a dead file server, so that only their callers are blocked.
 
-A thread of its own for each such path, which ends with the process: asyncio's own threads are few, and waited for.
+Each call gets its own daemon thread, because asyncio's threads are few and are waited for at exit.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ T = TypeVar("T")
 
 ANSWER_S: Final = 10.0
 MAX_PATHS: Final = 64
-"""That hang at the same time; further ones are refused."""
+"""The maximum number of pending calls. Further ones fail."""
 
 _asked: Final[dict[tuple[object, ...], asyncio.Future[Any]]] = {}
-"""By what was called, and with what."""
+"""The pending calls by path, function and arguments."""
 
 
 async def ask(path: str, limit_s: float, call: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-    """What `call` gives, which looks at `path`. Who asks the same while it hangs waits with it. Raises OSError."""
+    """Run `call` on `path` in a thread, sharing an identical pending call. Raises OSError after `limit_s`."""
     question = (path, call, *args, *sorted(kwargs.items()))
     pending = _asked.get(question)
     if pending is None:
@@ -50,7 +50,7 @@ def _start(path: str, question: tuple[object, ...], call: Callable[[], T]) -> as
             future.set_result(result)  # type: ignore[arg-type]
         else:
             future.set_exception(error)
-            future.exception()  # nobody may wait for it any more
+            future.exception()  # Mark it retrieved, as all callers may have left.
 
     def run() -> None:
         result: T | None = None

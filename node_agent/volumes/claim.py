@@ -1,8 +1,8 @@
-"""persistentVolumeClaim and ephemeral: the volume that a claim is bound to, where it is on this node.
+"""The persistentVolumeClaim and ephemeral volume sources, which resolve a PVC to its volume on this node.
 
-Upstream: the kubelet's desired_state_of_world_populator (which claims a pod may use) and the volume plug-ins `local`
-and `host_path`. The volume's own path is given to the containers: nothing is mounted in the pod's folder but for
-`nfs`, `mountOptions` and disks.
+Upstream: the kubelet's desired_state_of_world_populator (which PVCs a pod may use) and the volume plugins `local` and
+`host_path`. Containers get the volume's own path; it is mounted in the pod's directory only for `nfs`, `mountOptions`
+and disks.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ from argosy.scheduling import volume_binding as matching
 
 
 class _Claimed:
-    """What both sources do."""
+    """The logic shared by the two PVC-based sources."""
 
     folder = "kubernetes.io~local-volume"
 
     async def _path(self, setting: Setting, name: str, *, own: bool) -> str:
-        """`own`: the claim must have been made for this very pod."""
+        """Set up the PVC's volume and return its path. If `own`, the PVC must have been created for this pod."""
         space = meta.namespace(setting.pod)
         claim = await setting.objects.claim(space, name)
         if claim is None:
@@ -86,7 +86,7 @@ class EphemeralVolume(_Claimed):
 
 
 def _unusable(claim: JsonObject, pod: JsonObject, *, own: bool) -> str:
-    """Why a pod may not use a claim. One that is being deleted stays for the pod while it is protected."""
+    """Return why the pod may not use the PVC, or "". One being deleted stays usable while it is protected."""
     if own and not storage.is_owned_by(claim, pod):
         return f"PVC {meta.key(claim)} was not created for pod {meta.key(pod)} (pod is not owner)"
     started = any(item.get("containerID") for item in meta.status(pod).get("containerStatuses") or ())
@@ -98,7 +98,7 @@ def _unusable(claim: JsonObject, pod: JsonObject, *, own: bool) -> str:
 
 
 def _check_use(setting: Setting, volume: JsonObject) -> None:
-    """Whether this node, and this pod's containers, can have it. Raises VolumeError."""
+    """Raise VolumeError if the volume's node affinity or volume mode does not suit this node and pod."""
     name, mode = meta.name(volume), storage.volume_mode(volume)
     labels = setting.objects.node_labels()
     node = matching.NodeView(labels.get(storage.HOSTNAME, ""), labels)
@@ -111,7 +111,7 @@ def _check_use(setting: Setting, volume: JsonObject) -> None:
 
 
 async def _local_files(setting: Setting, source: JsonObject, options: list[str]) -> str:
-    """A folder, or the file system of a disk. Raises VolumeError, OSError, ValueError."""
+    """Set up a local directory or disk and return its path. Raises VolumeError, OSError or ValueError on failure."""
     path = str(source.get("path", ""))
     if _outside(path):
         raise setting.error(_outside(path))
@@ -130,9 +130,10 @@ async def _local_files(setting: Setting, source: JsonObject, options: list[str])
 
 
 async def _grow_local(setting: Setting, claim: JsonObject, volume: JsonObject, files: str) -> None:
-    """Somebody has grown the volume and left the rest to the node; only a disk's file system has a size of its own.
+    """Finish expanding a local volume: resize a disk's filesystem, then update the PVC's status.
 
-    Raises VolumeError, OSError, ApiError."""
+    A directory has no size of its own. Raises VolumeError, OSError or ApiError on failure.
+    """
     links, spec = setting.links, meta.spec(volume)
     if links is None or is_read_only(setting.volume):
         return
@@ -145,12 +146,12 @@ async def _grow_local(setting: Setting, claim: JsonObject, volume: JsonObject, f
     except ApiError as error:
         if error.code != 409:
             raise
-        return  # the newer claim wakes the pod
+        return  # The PVC's update triggers another sync.
     claim_growth.tell(links, setting.pod, claim, f'succeeded for volume "{meta.name(volume)}" {links.node_name}')
 
 
 async def _share(setting: Setting, source: str, files: str) -> None:
-    """Only the first pod's group gets the files: a later one would take them from a pod that runs."""
+    """Apply only the first pod's fsGroup, since a later one would take the files away from a running pod."""
     uid, group = meta.uid(setting.pod), setting.fs_group
     users = setting.local_users.setdefault(source, {})
     users[uid] = group
@@ -158,7 +159,7 @@ async def _share(setting: Setting, source: str, files: str) -> None:
         return
     first, its_group = next(iter(users.items()))
     owner = (await ask(files, ANSWER_S, os.stat, files)).st_gid
-    if first == uid or its_group == group != owner:  # the first one may still be at it
+    if first == uid or its_group == group != owner:  # The first pod may not have finished.
         await give_to_group(setting, files, group)
     elif owner != group and setting.warn is not None:
         message = f"The requested fsGroup is {group}, but the volume {setting.name} has GID {owner}."
@@ -166,7 +167,7 @@ async def _share(setting: Setting, source: str, files: str) -> None:
 
 
 async def _local_device(setting: Setting, volume: JsonObject) -> str:
-    """Raises VolumeError, OSError."""
+    """Return the path of a local block volume. Raises VolumeError if it is not a block device, or OSError."""
     spec = meta.spec(volume)
     if "local" not in spec:
         (kind,) = storage.source_names(spec) or ("",)

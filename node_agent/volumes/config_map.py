@@ -1,4 +1,4 @@
-"""configMap: a ConfigMap's keys as files, kept up to date."""
+"""The configMap volume source, which exposes a ConfigMap's keys as files and keeps them up to date."""
 
 from __future__ import annotations
 

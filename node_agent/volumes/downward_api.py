@@ -1,4 +1,4 @@
-"""downwardAPI: the pod's own fields as files; labels and annotations follow their changes."""
+"""The downwardAPI volume source, which exposes the pod's fields as files and updates labels and annotations."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""emptyDir: a folder that lives as long as the pod, on disk, in memory or in huge pages."""
+"""The emptyDir volume source: a directory that lives as long as the pod, on disk, in memory or in huge pages."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class EmptyDirVolume:
     folder = "kubernetes.io~empty-dir"
 
     async def set_up(self, setting: Setting) -> str:
-        """`sizeLimit`, and what the pod may have, bound a Memory volume; on disk `StorageLimits` watches over it."""
+        """Create the volume. A Memory volume's mount enforces its size; on disk, `StorageLimits` does."""
         source = setting.volume.get(self.field) or {}
         medium = str(source.get("medium") or "")
         if huge_pages.is_medium(medium):
@@ -30,7 +30,7 @@ class EmptyDirVolume:
 
 
 def _in_huge_pages(setting: Setting, medium: str) -> str:
-    """The pod's limit of huge pages bounds it, and `sizeLimit` does."""
+    """Mount a hugetlbfs volume, limited by `sizeLimit` and by the pod's huge page limit."""
     if not os.path.ismount(setting.path):
         try:
             page_bytes = huge_pages.medium_page_bytes(setting.pod, medium)
@@ -44,12 +44,12 @@ def _in_huge_pages(setting: Setting, medium: str) -> str:
 
 
 def _is_there(path: str, *, in_memory: bool) -> bool:
-    """A reboot takes those in memory away."""
+    """Return whether the volume exists. A reboot removes memory-backed ones."""
     return os.path.ismount(path) if in_memory else os.path.isdir(path)
 
 
 def _most_bytes(setting: Setting) -> int:
-    """The least of what the volume, its pod and the node allow; 0 when none says anything."""
+    """Return the smallest of the volume's, pod's and node's memory limits, or 0 if there is none."""
     said = (setting.volume.get(EmptyDirVolume.field) or {}).get("sizeLimit"), setting.around.allocatable.get("memory")
     limits = [quantity.value(text) for text in said if text]
     limits.append(pod_limits(setting.pod).memory_limit_bytes)
@@ -57,7 +57,7 @@ def _most_bytes(setting: Setting) -> int:
 
 
 def make(path: str, group: int | None, *, in_memory: bool, size_bytes: int) -> None:
-    """Raises OSError."""
+    """Create the directory, mounting a tmpfs on it if `in_memory`. Raises OSError on failure."""
     os.makedirs(path, exist_ok=True)
     if in_memory and not os.path.ismount(path):
         mounts.tmpfs(path, size_bytes=size_bytes, mode=0o1777)
@@ -65,7 +65,7 @@ def make(path: str, group: int | None, *, in_memory: bool, size_bytes: int) -> N
 
 
 def own(path: str, group: int | None) -> None:
-    """Open to every user, or to the pod's group with setgid; a tmpfs keeps its sticky bit, as upstream's."""
+    """Make the directory world-writable, and setgid if there is a `group`. A tmpfs stays sticky, as upstream."""
     found = os.stat(path)
     sticky = found.st_mode & 0o1000
     if group is None:
@@ -76,7 +76,7 @@ def own(path: str, group: int | None) -> None:
 
 
 def disk_bytes(folder: str) -> int:
-    """What a tree takes on its own disk; hard links count once, what vanishes meanwhile is passed over."""
+    """Return a tree's usage on its own filesystem, counting hard links once and skipping files that vanish."""
     device = os.lstat(folder).st_dev
     seen: set[int] = set()
     total = 0

@@ -1,4 +1,4 @@
-"""hostPath: a path of the node, checked or made as its type says."""
+"""The hostPath volume source: a path on the node, checked or created according to its type."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class HostPathVolume:
 
 
 def provide(path: str, type_: str) -> str:
-    """Make the path if its type says so, and check what it is; gives the complaint. Raises OSError."""
+    """Create the path if its type requires, then check it. Return an error message or "". May raise OSError."""
     if type_ in ("", "DirectoryOrCreate") and not os.path.lexists(path):
         os.makedirs(path, mode=0o755)
     elif type_ == "FileOrCreate" and not os.path.exists(path):

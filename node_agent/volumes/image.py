@@ -1,4 +1,4 @@
-"""image: the files of an image, read-only. The first container that mounts it has the image pulled, and fills it."""
+"""The image volume source: an image's files, read-only. They are pulled and mounted for the first container."""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
-"""A `local` volume whose path is a block device, for a claim that wants files: formatted if it is empty, checked,
-and mounted for each pod (upstream `SafeFormatAndMount`)."""
+"""Mounts a `local` block device for a Filesystem PVC, formatting or checking it first (upstream
+`SafeFormatAndMount`).
+"""
 
 from __future__ import annotations
 
@@ -20,17 +21,17 @@ from argosy.node_agent.volumes.source import Setting, is_read_only
 DEFAULT_TYPE: Final = "ext4"
 _FORMAT_FLAGS: Final = {"ext3": ("-F", "-m0"), "ext4": ("-F", "-m0"), "xfs": ("-f",)}
 _NOTHING_FOUND: Final = 2
-"""blkid's exit code."""
+"""blkid's exit code when it finds nothing on the device."""
 _USABLE: Final = (0, 1, 2, 3)
 """fsck's exit codes for a file system that had no errors, or whose errors were corrected."""
 
 _turns: Final[weakref.WeakValueDictionary[int, asyncio.Lock]] = weakref.WeakValueDictionary()
-"""By device: two pods must not both find it empty."""
+"""A lock per device, so that two pods cannot both find it empty and format it."""
 
 
 @finish_despite_cancel
 async def mount(setting: Setting, device: str, fs_type: str, options: Sequence[str]) -> None:
-    """At `setting.path`, unless it is there. Raises VolumeError, OSError."""
+    """Mount the device at `setting.path` unless it already is. Raises VolumeError or OSError on failure."""
     if mounts.is_mounted(setting.path):
         return
     fs_type = fs_type or DEFAULT_TYPE
@@ -47,7 +48,7 @@ async def mount(setting: Setting, device: str, fs_type: str, options: Sequence[s
 
 
 async def grow(setting: Setting, device: str, fs_type: str, mounted_at: str) -> None:
-    """To the device's size, while it is in use. Raises VolumeError."""
+    """Grow the mounted filesystem to the device's size. Raises VolumeError on failure."""
     fs_type = fs_type or DEFAULT_TYPE
     if fs_type not in ("ext3", "ext4", "xfs"):
         raise setting.error(f"local: a file system of type {fs_type} cannot be grown; ext3, ext4 and xfs can")
@@ -58,7 +59,7 @@ async def grow(setting: Setting, device: str, fs_type: str, mounted_at: str) -> 
 
 
 def _is_idle(device: str) -> bool:
-    """Neither mounted nor held otherwise. Raises OSError for one that cannot be read: blkid calls that empty."""
+    """Return whether the device is unused. Raises OSError if it is unreadable, which blkid would report as empty."""
     try:
         descriptor = os.open(device, os.O_RDONLY | os.O_EXCL | os.O_CLOEXEC)
     except OSError as error:
@@ -73,7 +74,7 @@ def _is_idle(device: str) -> bool:
 
 
 async def _prepare(device: str, fs_type: str, *, read_only: bool) -> None:
-    """Whatever is on it already, a table of partitions too, stays. Raises CommandError."""
+    """Format an empty device or check a matching one. Other data or partitions are kept and raise CommandError."""
     found = await run(["blkid", "-p", "-o", "export", device], allowed=(0, _NOTHING_FOUND))
     facts = dict(line.partition("=")[::2] for line in found.splitlines())
     if "TYPE" not in facts and "PTTYPE" not in facts:

@@ -1,14 +1,15 @@
-"""The provisioner of the class `local-path`: volumes that are folders on this node's own disk.
+"""The provisioner for the `local-path` StorageClass, whose volumes are directories on this node's disk.
 
-It works as CSI's external-provisioner does in its deployment on every node: the scheduler names a node on the claim
-(`volume.kubernetes.io/selected-node`), that node makes the folder and the PersistentVolume, and removes both when the
-volume is released and its policy says Delete. The API server shows a node its own claims and volumes alone, and lets
-it write no others (NodeRestriction).
+It works like CSI's external-provisioner deployed on every node. The scheduler names a node on the PVC
+(`volume.kubernetes.io/selected-node`); that node creates the directory and the PersistentVolume, and removes both
+when the volume is released with policy Delete. The API server lets a node read and write only its own PVCs and
+volumes (NodeRestriction).
 
-A claim with a data source begins as a copy (`local/`); the control plane sends it to the node that has the original.
+A PVC with a data source starts as a copy (`local/`), and the control plane sends it to the node that has the
+original.
 
 Only a PersistentVolume leads to a directory's removal. So a marker file stands beside each new directory until its
-PersistentVolume exists, and a marked directory whose claim no longer wants it is removed, also after a crash.
+PersistentVolume exists, and a marked directory whose PVC no longer needs it is removed, even after a crash.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ from argosy.work_queue import WorkQueue, run_workers
 log = logs.get("node_agent.volumes.local_path")
 
 FINALIZER: Final = "external-provisioner.volume.kubernetes.io/finalizer"
-"""Keeps a volume until its folder is removed, even when somebody deletes the PersistentVolume (KEP-2644)."""
+"""Keeps a PersistentVolume until its directory is removed, even if it is deleted directly (KEP-2644)."""
 CLAIM: Final = "claim:"
 VOLUME: Final = "volume:"
 SWEEP: Final = "sweep"
@@ -51,12 +52,15 @@ RETRY_S: Final = 1.0
 
 
 class Unsupported(Exception):
-    """A claim or class asks for what these volumes cannot be; the message says what."""
+    """A PVC or StorageClass requests a feature that local-path volumes lack. The message names it."""
 
 
 @dataclass(frozen=True)
 class Nodes:
-    """Whose volumes are made: `holds` says it by a node's name, `selector` by what follows the name of a field."""
+    """The nodes to provision for.
+
+    `holds` tests a node's name; `selector` is a field selector's operator and value.
+    """
 
     selector: str
     holds: Callable[[str], bool]
@@ -85,18 +89,18 @@ class Folder(Protocol):
 
 
 class LocalFolder:
-    """The folder that holds the volumes' folders. Nothing outside of it is ever made or removed."""
+    """The root directory of the volumes. Nothing outside it is ever created or removed."""
 
     def __init__(self, root: str) -> None:
         self.root = root
 
     def path_for(self, claim: JsonObject) -> str:
-        """After the claim, so that people find it; cut where a file system would."""
+        """Return the volume's path, named after the PVC so that people can find it, and truncated to fit."""
         name = f"pvc-{meta.uid(claim)}_{meta.namespace(claim)}_{meta.name(claim)}"
         return os.path.join(self.root, name[:MAX_NAME_CHARS])
 
     def make(self, path: str) -> None:
-        """For any user, as emptyDir; what is there already is kept. Raises OSError."""
+        """Create a world-writable directory, like an emptyDir, unless it exists. Raises OSError on failure."""
         os.makedirs(self.root, mode=0o755, exist_ok=True)
         self.check(path)
         if not os.path.isdir(path):
@@ -104,13 +108,13 @@ class LocalFolder:
             os.chmod(path, 0o777)  # noqa: S103  # any user of the pod's containers may write
 
     def remove(self, path: str) -> None:
-        """With everything in it. Raises OSError, also for a path that is no volume's folder."""
+        """Remove a volume's directory recursively. Raises OSError on failure or for any other path."""
         self.check(path)
         if os.path.lexists(path):
             shutil.rmtree(path)
 
     def check(self, path: str) -> None:
-        """Directly below the root, and no link that leads elsewhere. Raises OSError."""
+        """Raise OSError unless `path` is a `pvc-` entry directly under the root and is not a symlink."""
         folder, name = os.path.split(path)
         if folder != self.root or name in ("", ".", "..") or not name.startswith("pvc-") or os.path.islink(path):
             raise PermissionError(f"{path!r} is no folder of a volume")
@@ -135,7 +139,7 @@ class LocalFolder:
 
 
 def refuse(claim: JsonObject, storage_class: JsonObject) -> None:
-    """Raises Unsupported."""
+    """Raise Unsupported if the PVC or StorageClass requests a feature that these volumes lack."""
     spec = meta.spec(claim)
     if spec.get("selector"):
         raise Unsupported("claim.Spec.Selector is not supported")
@@ -185,7 +189,7 @@ def volume_for(claim: JsonObject, storage_class: JsonObject, node: str, path: st
 
 
 class LocalPath:
-    """`run()` makes and removes these nodes' volumes until it is cancelled."""
+    """Provisions and deletes these nodes' volumes until `run()` is cancelled."""
 
     def __init__(
         self,
@@ -196,7 +200,7 @@ class LocalPath:
         aside: Aside = asyncio.to_thread,
         copier: Copier | None = None,
     ) -> None:
-        """Without a `copier` the volumes hold nothing: clones are empty, and there are no snapshots."""
+        """Create the provisioner. Without a `copier`, clones are empty and there are no snapshots."""
         self._nodes, self._folder, self._aside, self._copier = nodes, folder, aside, copier
         self._host, self._client = host, client
         claims, volumes = (client.resource("", "v1", f"persistentvolume{end}") for end in ("claims", "s"))
@@ -207,7 +211,7 @@ class LocalPath:
         self._events = EventRecorder(client, host, storage.LOCAL_PATH_PROVISIONER, node=nodes.reporter)
         self._queue = WorkQueue()
         self._copies = WorkQueue(base_s=RETRY_S)
-        """Claims with a data source, which must not hold up the others."""
+        """A separate queue for PVCs with a data source, so that copies do not block the others."""
         self._busy: set[str] = set()
         """Directories that are being provisioned or swept; the two must not overlap."""
         self._contents: Contents | None = None
@@ -223,13 +227,13 @@ class LocalPath:
         informer.add_handler(added=enqueue, updated=lambda _old, new: enqueue(new))
 
     def follow_node(self, add_handler: Callable[..., object]) -> None:
-        """Of the informer that has this node."""
+        """Subscribe to this Node's changes through its informer's `add_handler`."""
         add_handler(
             added=self._node_changed, updated=lambda _old, new: self._node_changed(new), deleted=self._node_gone
         )
 
     def _node_changed(self, node: JsonObject) -> None:
-        """Snapshots are watched only while the control plane says that this node has some."""
+        """Watch snapshots only while the control plane's annotation says that this node has some."""
         is_wanted = snapshots.HAS_SNAPSHOTS in meta.annotations(node)
         if is_wanted and self._serving is None and self._copier is not None:
             self._contents = Contents(
@@ -240,7 +244,10 @@ class LocalPath:
             self._node_gone(node)
 
     def _node_gone(self, _node: JsonObject) -> None:
-        """The control plane calls its snapshots lost; when it is back, each is looked at anew."""
+        """Stop serving snapshots.
+
+        The control plane marks them lost, and each is checked again if the Node returns.
+        """
         if self._serving is not None:
             self._serving.cancel()
             self._contents = self._serving = None
@@ -325,7 +332,7 @@ class LocalPath:
         )
 
     async def _provision(self, claim: JsonObject, path: str) -> None:
-        """Raises ApiError and OSError, to be tried again."""
+        """Create the PVC's directory and PersistentVolume. Raises ApiError or OSError to be retried."""
         space, name = meta.namespace(claim), meta.name(claim)
         self._tell(
             claim, "Normal", "Provisioning", f'External provisioner is provisioning volume for claim "{space}/{name}"'
@@ -355,14 +362,14 @@ class LocalPath:
         self._tell(claim, "Normal", "ProvisioningSucceeded", f"Successfully provisioned volume {meta.name(volume)}")
 
     async def _make(self, claim: JsonObject, path: str) -> bool:
-        """Whether the claim is still there to get it. Raises OSError."""
+        """Create or copy the volume's directory, and return whether the PVC still exists. May raise OSError."""
         source = snapshots.data_source(claim)
         if source is None or self._copier is None:
             self._folder.make(path)
             return True
         if self._copier.made_ns(path) is not None:
             return True
-        # Whoever made the claim can write its annotations: they only count where they agree with its source.
+        # The PVC's author controls its annotations, so trust them only where they match its data source.
         (kind, key), origin = source, meta.annotations(claim)[snapshots.ORIGIN]
         if kind == snapshots.FROM_CLAIM:
             await self._volume_cache.wait_synced()
@@ -381,7 +388,7 @@ class LocalPath:
         return True
 
     def _original(self, name: str) -> tuple[JsonObject, str]:
-        """A volume that may be copied, and its folder. Raises OSError."""
+        """Return a bound volume to copy and its directory. Raises OSError if this node has none by that name."""
         volume = self._volume_cache.get(name)
         if volume is None or meta.status(volume).get("phase") != "Bound":
             raise FileNotFoundError(f"there is no bound volume {name} on this node")
@@ -393,11 +400,11 @@ class LocalPath:
         self._tell(claim, "Warning", "ProvisioningFailed", message)
 
     async def _release(self, volume: JsonObject) -> None:
-        """Remove what is released and not to be kept. Raises ApiError and OSError, to be tried again."""
+        """Delete a released volume unless it is retained. Raises ApiError or OSError to be retried."""
         spec, name = meta.spec(volume), meta.name(volume)
         if spec.get("persistentVolumeReclaimPolicy") != "Delete":
             if meta.is_deleting(volume) and meta.status(volume).get("phase") != "Bound":
-                await self._let_go(volume)  # its data stay, as they must
+                await self._let_go(volume)  # Its data must be retained.
             return
         if meta.status(volume).get("phase") not in ("Released", "Failed"):
             return
@@ -433,5 +440,5 @@ def _path(volume: JsonObject) -> str:
 
 
 def _referable(obj: JsonObject, kind: str) -> JsonObject:
-    """Lists leave apiVersion and kind out of their items."""
+    """Return the object with apiVersion and kind, which list items lack and events need."""
     return {**obj, "apiVersion": "v1", "kind": kind}

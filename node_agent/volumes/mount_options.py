@@ -1,6 +1,6 @@
-"""`mountOptions` of a volume that is a folder of the node: it is mounted once more, with these flags.
+"""Applies `mountOptions` to a volume that is a node directory, by bind-mounting it with those flags.
 
-Only what belongs to a mount can be set so. What belongs to the file system below, such as `discard`, is refused.
+Only per-mount flags can be set this way. Options of the underlying filesystem, such as `discard`, are rejected.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _FLAGS: Final = {
     "nosymfollow": ("symfollow", 256),
     "nodiratime": ("diratime", 2048),
 }
-"""By an option, its opposite and its flag."""
+"""Each option's opposite and its mount flag."""
 _OPTIONS: Final = {
     **{name: (flag, flag) for name, (_, flag) in _FLAGS.items()},
     **{opposite: (flag, 0) for opposite, flag in _FLAGS.values()},
@@ -35,24 +35,24 @@ _OPTIONS: Final = {
     "bind": (0, 0),
     "defaults": (0, 0),
 }
-"""The flags that each decides, and what it makes of them."""
+"""For each option, the mask of flags that it controls and the value that it sets."""
 _INHERITED: Final = os.ST_RDONLY | os.ST_NOSUID | os.ST_NODEV | os.ST_NOEXEC
-"""These have the same numbers in statvfs(3) and mount(2)."""
+"""The flags inherited from the source mount. They have the same values in statvfs(3) and mount(2)."""
 
 
 def split(options: Iterable[str] | None) -> list[str]:
-    """One item may hold several, as fstab writes them."""
+    """Split items that hold several comma-separated options, as in fstab."""
     return [option.strip() for item in options or () for option in item.split(",") if option.strip()]
 
 
 def of_volume(volume: JsonObject) -> list[str]:
-    """Of a PersistentVolume; the annotation that came before the field still goes first."""
+    """Return a PersistentVolume's mount options. The legacy annotation takes precedence over the field."""
     noted = meta.annotations(volume).get(_OLD_OPTIONS)
     return split(meta.spec(volume).get("mountOptions") if noted is None else [noted])
 
 
 def flags(options: Iterable[str] | None) -> int:
-    """Of mount(2); the last of two that disagree counts. Raises ValueError naming those that a folder cannot have."""
+    """Return the mount(2) flags; the last of conflicting options wins. Raises ValueError, naming unsupported ones."""
     given = split(options)
     unknown = [option for option in given if option not in _OPTIONS]
     if unknown:
@@ -66,7 +66,7 @@ def flags(options: Iterable[str] | None) -> int:
 
 
 def bind(source: str, target: str, wanted: int) -> None:
-    """Also where it is mounted already. It stays as restricted as the node's own mount. Raises OSError."""
+    """Bind-mount `source` if needed and set its flags, keeping the source's restrictions. May raise OSError."""
     os.makedirs(target, mode=0o750, exist_ok=True)
     if not mounts.is_mounted(target):
         mounts.bind(source, target)

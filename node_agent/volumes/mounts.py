@@ -1,4 +1,4 @@
-"""mount(2) and umount2(2): no process is started to mount a tmpfs."""
+"""Wrappers for mount(2) and umount2(2), so that mounting a tmpfs starts no process."""
 
 from __future__ import annotations
 
@@ -19,24 +19,24 @@ CLONE_FS = 0x200
 
 
 def tmpfs(path: str, *, size_bytes: int = 0, mode: int = 0o777) -> None:
-    """Mount an empty tmpfs on a folder. Raises OSError."""
+    """Mount an empty tmpfs on a directory. Raises OSError on failure."""
     options = f"mode={mode:o}" + (f",size={size_bytes}" if size_bytes else "")
     checked(libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", MS_NOSUID | MS_NODEV, options.encode()), path)
 
 
 def hugetlbfs(path: str, page_bytes: int, size_bytes: int = 0) -> None:
-    """Mount an empty file system of huge pages on a folder. Raises OSError."""
+    """Mount an empty hugetlbfs on a directory. Raises OSError on failure."""
     options = f"pagesize={page_bytes}" + (f",size={size_bytes}" if size_bytes else "")
     checked(libc.mount(b"nodev", os.fsencode(path), b"hugetlbfs", MS_NOSUID | MS_NODEV, options.encode()), path)
 
 
 def bind(source: str, target: str) -> None:
-    """Raises OSError."""
+    """Bind-mount `source` recursively at `target`. Raises OSError on failure."""
     checked(libc.mount(os.fsencode(source), os.fsencode(target), None, MS_BIND | MS_REC, None), target)
 
 
 def read_only(kind: str, source: str, target: str, options: Sequence[str]) -> None:
-    """Mount files that nobody may write, with options as fstab has them. Raises OSError."""
+    """Mount a filesystem read-only, with fstab-style options. Raises OSError on failure."""
     flags, data = 0, []
     for option in options:
         if option in _FLAGS:
@@ -51,7 +51,7 @@ def read_only(kind: str, source: str, target: str, options: Sequence[str]) -> No
 
 
 def set_flags(target: str, flags: int) -> None:
-    """Of one mount, not of its file system. Raises OSError."""
+    """Set the flags of one mount, not of its filesystem. Raises OSError on failure."""
     checked(libc.mount(None, os.fsencode(target), None, MS_REMOUNT | MS_BIND | flags, None), target)
 
 
@@ -59,7 +59,7 @@ _FLAGS = {"ro": MS_RDONLY, "bind": MS_BIND, "rbind": MS_BIND}
 
 
 def _mount_layers(kind: str, source: str, target: str, flags: int, data: list[str]) -> None:
-    """The kernel takes one page of options: an image's many folders are named from the one that they share."""
+    """Mount with `lowerdir` paths relative to their common parent, as the kernel accepts only one page of options."""
     base = ""
     for index, option in enumerate(data):
         name, _, value = option.partition("=")
@@ -75,7 +75,7 @@ def _mount_layers(kind: str, source: str, target: str, flags: int, data: list[st
         options = ",".join(data).encode()
         checked(libc.mount(os.fsencode(source), os.fsencode(target), kind.encode(), flags, options), target)
 
-    # A thread of its own: only it changes its folder.
+    # Use a separate thread, so that only its working directory changes.
     with ThreadPoolExecutor(1) as pool:
         pool.submit(mount).result()
 
@@ -86,7 +86,7 @@ def unmount(path: str) -> None:
 
 
 def mounted_under(folder: str) -> list[str]:
-    """Mount points inside `folder`, deepest first."""
+    """Return the mount points under `folder`, deepest first."""
     prefix = os.path.realpath(folder).rstrip("/") + "/"
     with open("/proc/self/mountinfo", "rb") as file:
         points = [line.split(b" ")[4] for line in file]
@@ -95,12 +95,12 @@ def mounted_under(folder: str) -> list[str]:
 
 
 def is_mounted(path: str) -> bool:
-    """Also for a file, and for a folder of the same disk, which os.path.ismount does not see."""
+    """Return whether `path` is a mount point, including the same-device bind mounts that os.path.ismount misses."""
     point = os.path.realpath(path)
     return point in mounted_under(os.path.dirname(point))
 
 
 def unmount_all(folder: str) -> None:
-    """Everything mounted inside `folder`. Raises OSError."""
+    """Unmount everything under `folder`. Raises OSError on failure."""
     for point in mounted_under(folder):
         unmount(point)

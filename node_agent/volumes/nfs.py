@@ -1,6 +1,6 @@
-"""nfs: an export of a file server, named in the pod or by a PersistentVolume.
+"""The nfs volume source: an NFS export named in the pod or in a PersistentVolume.
 
-As upstream's plug-in, it runs the node's `mount -t nfs` for each pod, and leaves owners and modes to the server.
+Like upstream's plugin, it runs the node's `mount -t nfs` for each pod, and leaves ownership and modes to the server.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class NfsVolume:
 
 
 def arguments(export: JsonObject, options: Iterable[str], target: str) -> list[str]:
-    """Of mount(8). Raises ValueError."""
+    """Return the arguments for mount(8). Raises ValueError for an invalid server or the option `bg`."""
     server = str(export.get("server", "")).strip()
     if server.startswith("-"):
         raise ValueError(f"nfs server {server!r} is no name or address")
@@ -47,7 +47,7 @@ def arguments(export: JsonObject, options: Iterable[str], target: str) -> list[s
 
 
 async def mount(setting: Setting, export: JsonObject, options: Iterable[str] = ()) -> str:
-    """Gives the path on the node. Raises VolumeError, OSError, ValueError."""
+    """Mount the export and return its path on the node. Raises VolumeError, OSError or ValueError on failure."""
     folder, name = os.path.split(setting.path)
     target = os.path.join(os.path.dirname(folder), FOLDER, name)
     if _is_mounted(target):
@@ -62,14 +62,16 @@ async def mount(setting: Setting, export: JsonObject, options: Iterable[str] = (
 
 
 def _is_mounted(target: str) -> bool:
-    """Without a look at the mount itself, whose server may be away."""
+    """Return whether `target` is mounted, without accessing it, since its server may be down."""
     folder, name = os.path.split(target)
     return os.path.join(os.path.realpath(folder), name) in mounts.mounted_under(folder)
 
 
 async def _run(words: list[str]) -> tuple[str, str]:
-    """How it ended, and what it said. It never outlives this call: it could mount into a folder that is being
-    emptied. Raises OSError."""
+    """Run mount and return its outcome and error output. Raises OSError if it cannot be started.
+
+    The process never outlives this call, or it could mount into a directory that is being emptied.
+    """
     pipe, nothing = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
     starting = asyncio.create_task(
         asyncio.create_subprocess_exec(
@@ -77,7 +79,7 @@ async def _run(words: list[str]) -> tuple[str, str]:
         )
     )
     try:
-        # Cancelled while it starts, asyncio would end mount but not its helper.
+        # If cancelled during startup, asyncio would kill mount but not its helper.
         process = await asyncio.shield(starting)
         async with asyncio.timeout(MOUNT_S):
             _, output = await process.communicate()
@@ -93,7 +95,10 @@ async def _run(words: list[str]) -> tuple[str, str]:
 
 
 def _lacking() -> str:
-    """What this node would need; asked after a try, which loads the kernel's module where there is one."""
+    """Return an error prefix naming the NFS support that is missing.
+
+    Call it after a mount, which loads the module.
+    """
     with open(FILE_SYSTEMS, encoding="ascii") as file:
         has_client = "nfs" in file.read().split()
     lacks = [] if has_client else ["a kernel with the NFS client (the module nfs)"]

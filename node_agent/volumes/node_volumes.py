@@ -1,4 +1,4 @@
-"""The volumes of a real node's pods: ROOT/pods/UID/volumes/PLUGIN/NAME, as upstream lays them out."""
+"""Manages the volumes of a real node's pods, in upstream's layout: ROOT/pods/UID/volumes/PLUGIN/NAME."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ MEASURE_S = 2.0
 
 
 def source_of(volume: JsonObject) -> Source:
-    """Raises VolumeError for a source that this node does not have."""
+    """Return the volume's source implementation. Raises VolumeError if it is unsupported."""
     fields = [field for field in volume if field != "name"]
     if not fields:
         fields = ["emptyDir"]
@@ -63,20 +63,20 @@ def _plugin(source: Source) -> str:
 
 
 def _has_begun(pod: JsonObject) -> bool:
-    """Whether any of its containers was made, by this agent or a former one."""
+    """Return whether this or a previous kubelet has created any of the pod's containers."""
     status = meta.status(pod)
     statuses = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
     return any(item.get("containerID") for item in statuses)
 
 
 class _FileSystems:
-    """How full some volumes are. One thread asks them in turn, so that no more than that one can hang."""
+    """Measures the usage of a group of volumes in a single thread, so that at most that one can hang."""
 
     def __init__(self, paths: Callable[[], list[str]]) -> None:
         self._paths = paths
         self._wanted: list[str] = []
         self.spaces: dict[str, Space] = {}
-        """By path; of those that answered in the last round."""
+        """The usage by path, for the volumes that responded in the last round."""
 
     async def measure(self) -> None:
         self._wanted = self._paths()
@@ -115,14 +115,14 @@ class NodeVolumes:
         """Paths on the node by pod uid and volume name."""
         self._local_users: dict[str, dict[str, int | None]] = {}
         self._file_systems = [_FileSystems(partial(self._measurable, of_servers=kind)) for kind in (False, True)]
-        """Those of file servers apart, so that the node's own are told of while one is away."""
+        """NFS volumes are measured separately, so that local ones are still reported while a server is down."""
 
     async def run(self) -> None:
         if self._csi is not None:
             await self._csi.run()
 
     async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
-        """A volume that was set up before keeps its contents when they cannot be renewed: the pod goes on with it."""
+        """Set up the pod's volumes. One that cannot be refreshed keeps its old contents, and the pod continues."""
         stale: VolumeError | None = None
         for volume in storage.used_volumes(pod):
             source = source_of(volume)
@@ -145,7 +145,7 @@ class NodeVolumes:
             raise stale
 
     async def _one(self, source: Source, setting: Setting) -> str:
-        """Raises VolumeError."""
+        """Set up one volume and return its path. Raises VolumeError on any failure."""
         begun_s, status = self._clock.monotonic(), "fail-unknown"
         try:
             path = await source.set_up(setting)
@@ -197,7 +197,7 @@ class NodeVolumes:
             path = self._paths.get((meta.uid(pod), str(entry["name"])))
             if path and (entry.get("subPath") or entry.get("subPathExpr")):
                 try:
-                    await ask(path, ANSWER_S, os.statvfs, path)  # which no cache answers
+                    await ask(path, ANSWER_S, os.statvfs, path)  # No cache answers statvfs.
                 except OSError as error:
                     message = f"failed to prepare subPath for volumeMount: {message_of(error)}"
                     raise VolumeError(str(entry["name"]), message) from None
@@ -278,7 +278,7 @@ class NodeVolumes:
             raise VolumeError(volume, f"{volume}/{path} cannot be read: {error}") from None
 
     async def usage_bytes(self, pod: JsonObject) -> dict[str, int]:
-        """Walks the volumes in a thread: a container may have filled them with a million files."""
+        """Return the emptyDirs' disk usage, walking them in a thread because they may hold millions of files."""
         found: dict[str, int] = {}
         for volume in meta.spec(pod).get("volumes") or []:
             path = self._paths.get((meta.uid(pod), str(volume["name"])))
@@ -302,7 +302,7 @@ class NodeVolumes:
                 del self._local_users[path]
 
     async def _hide_sub_paths(self, pod_uid: str) -> None:
-        """They would keep a volume busy that its driver is to unmount. What is stuck is told by `_delete`."""
+        """Unmount the pod's subPaths, which would keep CSI volumes busy. `_delete` reports any that are stuck."""
         folder = os.path.join(self._pods, pod_uid, "volume-subpaths")
         with contextlib.suppress(OSError):
             await asyncio.to_thread(lambda: mounts.unmount_all(folder) if os.path.isdir(folder) else None)
@@ -325,7 +325,7 @@ class NodeVolumes:
 
 
 def _delete(folder: str) -> None:
-    """A pod's volumes, which may have a million files, as far as they can be. Raises OSError for what is left."""
+    """Unmount and delete as much of a pod's volumes as possible, which may be slow. Raises OSError if any remain."""
     if not os.path.isdir(folder):
         return
     for path in (os.path.join(folder, name) for name in (VOLUMES, DEVICES)):

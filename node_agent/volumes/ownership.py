@@ -1,4 +1,4 @@
-"""Gives a volume's files to the pod's `fsGroup`."""
+"""Applies a pod's `fsGroup` to the files of a volume."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 OWN_S = 3600.0
-"""How long a volume's files may take to be given to a group: there may be millions."""
+"""The timeout for changing a volume's ownership. It is long because there may be millions of files."""
 OWN_QUIETLY_S = 30.0
 
 
@@ -21,7 +21,7 @@ def _change_policy(pod: JsonObject) -> str:
 
 
 async def give_to_group(setting: Setting, path: str, group: int) -> None:
-    """Raises OSError."""
+    """Apply the fsGroup in a thread, with a warning event if it is slow. Raises OSError on failure."""
 
     def tell() -> None:
         if setting.warn is not None:
@@ -40,9 +40,9 @@ def _is_owned(status: os.stat_result, group: int) -> bool:
 
 
 def own_tree(path: str, group: int, policy: str) -> None:
-    """Give a tree to a group, which may then read and write all of it (upstream `SetVolumeOwnership`).
+    """Make a tree owned, readable and writable by a group (upstream `SetVolumeOwnership`).
 
-    Links in it are not followed: a container may have made them. Raises OSError.
+    Symlinks are not followed, since a container may have created them. Raises OSError on failure.
     """
     if policy == "OnRootMismatch" and _is_owned(os.stat(path), group):
         return
@@ -57,7 +57,7 @@ def own_tree(path: str, group: int, policy: str) -> None:
 
 
 def _own(name: str, group: int, folder: int) -> None:
-    """A file, or a link, which has no mode of its own; what vanished meanwhile is passed over."""
+    """Apply the group to a file or symlink, and the mode to a regular file. Skips one that has vanished."""
     try:
         status = os.stat(name, dir_fd=folder, follow_symlinks=False)
         if status.st_gid != group:

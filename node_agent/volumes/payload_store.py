@@ -1,4 +1,4 @@
-"""Volumes whose files the agent writes: configMap, secret, downwardAPI and projected share how they are stored."""
+"""Writes the files of configMap, secret, downwardAPI and projected volumes, which are all stored the same way."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from argosy.node_agent.volumes.source import Payload, Setting
 
 
 def store(setting: Setting, payload: Payload, *, in_memory: bool) -> str:
-    """Secrets and tokens go to a tmpfs, so that they never reach a disk. Raises OSError."""
+    """Write the payload and return the volume's path. `in_memory` keeps secrets off the disk. May raise OSError."""
     os.makedirs(setting.path, mode=0o755, exist_ok=True)
     if in_memory and not os.path.ismount(setting.path):
         mounts.tmpfs(setting.path)

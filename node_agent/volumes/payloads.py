@@ -1,4 +1,4 @@
-"""The files that ConfigMaps, Secrets, the downward API and tokens make; shared by their sources and by projected."""
+"""Builds the files for ConfigMaps, Secrets, the downward API and tokens, for their own and for projected volumes."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def default_mode(source: JsonObject) -> int:
 def pick_keys(
     setting: Setting, content: Mapping[str, bytes], source: JsonObject, mode: int, what: str
 ) -> dict[str, Entry]:
-    """All keys, or the `items` that the source picks. Raises VolumeError for a key that is missing."""
+    """Return files for all keys, or for the source's `items`. Raises VolumeError if a required key is missing."""
     items: list[JsonObject] = source.get("items") or []
     if not items:
         return {key: Entry(value, mode) for key, value in content.items()}
@@ -82,7 +82,7 @@ def downward_payload(setting: Setting, source: JsonObject, mode: int) -> dict[st
 
 
 async def token_payload(setting: Setting, source: JsonObject, mode: int) -> dict[str, Entry]:
-    """Readable by the pod's user and its fsGroup alone where it names one, by every user where it does not."""
+    """Return the token's file. It is private to the pod's user and fsGroup if either is set."""
     expiration_s = int(source.get("expirationSeconds") or DEFAULT_TOKEN_EXPIRATION_S)
     token = await setting.tokens.get(setting.pod, str(source.get("audience") or ""), expiration_s)
     user = setting.fs_user

@@ -1,4 +1,4 @@
-"""projected: several sources in one folder, among them service account tokens that are renewed in time."""
+"""The projected volume source, which combines several sources, including auto-renewed service account tokens."""
 
 from __future__ import annotations
 

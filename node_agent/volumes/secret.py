@@ -1,4 +1,4 @@
-"""secret: a Secret's keys as files in memory, kept up to date."""
+"""The secret volume source, which exposes a Secret's keys as files on a tmpfs and keeps them up to date."""
 
 from __future__ import annotations
 

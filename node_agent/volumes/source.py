@@ -1,4 +1,4 @@
-"""What a volume source is: one file per source, all listed in `sources.ALL`."""
+"""The protocol for volume sources. Each source has its own module and is listed in `sources.ALL`."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ DEFAULT_MODE = 0o644
 
 @dataclass(frozen=True)
 class Entry:
-    """One file of a written volume."""
+    """One file of a volume that the kubelet writes."""
 
     content: bytes
     mode: int
     user: int = 0
-    """Its owner."""
+    """The UID of the file's owner."""
 
 
 Payload = Mapping[str, Entry]
@@ -34,22 +34,22 @@ Payload = Mapping[str, Entry]
 
 @dataclass(frozen=True)
 class Setting:
-    """One volume of one pod, and what its source may use."""
+    """One volume of one pod, with the dependencies that its source may use."""
 
     pod: JsonObject
     volume: JsonObject
     path: str
-    """The folder where the volume belongs on the node."""
+    """The volume's directory on the node."""
     around: Surroundings
     objects: ObjectSource
     tokens: Tokens
     clock: Clock
     is_new: bool = True
-    """No container has had the volume yet: from then on owners and modes in it are the pod's business."""
+    """Whether no container has used the volume yet. Afterwards, its owners and modes are left to the pod."""
     warn: Warn | None = None
     csi: CsiVolumes | None = None
     local_users: dict[str, dict[str, int | None]] = field(default_factory=dict)
-    """By a `local` volume's path, the uids of the pods that have it, as they came, each with its fsGroup."""
+    """For each `local` volume's path, the UIDs and fsGroups of the pods that use it, in order of arrival."""
     links: NodeLinks | None = None
 
     @property
@@ -63,7 +63,7 @@ class Setting:
 
     @property
     def fs_user(self) -> int | None:
-        """The one user that all containers run as, when the pod says so (upstream `FsUserFrom`)."""
+        """The user that all containers run as, if the pod's spec sets the same for all (upstream `FsUserFrom`)."""
         outer = (meta.spec(self.pod).get("securityContext") or {}).get("runAsUser")
         users = {(item.get("securityContext") or {}).get("runAsUser", outer) for item in all_containers(self.pod)}
         return next(iter(users)) if len(users) == 1 else None
@@ -72,7 +72,7 @@ class Setting:
         return VolumeError(self.name, message, final=final)
 
     async def by_driver(self, claim: JsonObject | None, volume: JsonObject | None) -> str:
-        """Have a CSI driver set it up. Raises VolumeError."""
+        """Set up the volume through its CSI driver and return its path. Raises VolumeError on failure."""
         if self.csi is None:
             raise self.error("volume source csi is not supported on this node", final=True)
         return await self.csi.set_up(self, claim, volume)
@@ -80,26 +80,32 @@ class Setting:
 
 class CsiVolumes(Protocol):
     async def set_up(self, setting: Setting, claim: JsonObject | None, volume: JsonObject | None) -> str:
-        """A claim's PersistentVolume, or else an inline volume."""
+        """Publish a PVC's PersistentVolume, or an inline volume if both are None, and return its path."""
 
 
 class Source(Protocol):
     field: str
     """The volume's field, such as configMap."""
     folder: str
-    """The plugin's folder name, as upstream has it."""
+    """The plugin's directory name, as upstream spells it."""
 
     async def set_up(self, setting: Setting) -> str:
-        """Bring the volume up to date; gives its path on the node. Raises VolumeError, ApiError, OSError."""
+        """Set up or refresh the volume and return its path on the node.
+
+        May raise VolumeError, ApiError or OSError.
+        """
 
 
 def is_read_only(volume: JsonObject) -> bool:
-    """By what the pod says of it. A PersistentVolume's own `readOnly` is for its attachment."""
+    """Return whether the pod marks the volume read-only.
+
+    A PersistentVolume's own `readOnly` applies to attachment.
+    """
     return any((volume.get(kind) or {}).get("readOnly") for kind in ("persistentVolumeClaim", "csi", "nfs"))
 
 
 def checked_path(setting: Setting, path: str) -> str:
-    """A relative path that stays inside the volume. Raises VolumeError."""
+    """Return the normalized relative path. Raises VolumeError if it could escape the volume."""
     parts = path.split("/")
     if not path or path.startswith("/") or ".." in parts or parts[0].startswith(".."):
         raise setting.error(f"invalid path {path!r}: must be relative, without '..'")

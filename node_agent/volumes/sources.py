@@ -1,4 +1,4 @@
-"""All volume sources that this node can set up; any other is refused by its name."""
+"""The volume sources that a node supports. Any other is rejected with an error that names it."""
 
 from __future__ import annotations
 

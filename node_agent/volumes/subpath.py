@@ -1,7 +1,7 @@
-"""subPath: a part of a volume, found without following a container's links out of it.
+"""Resolves a subPath without following a container's symlinks out of the volume.
 
-A container may change its volume while the path is being resolved, so the path is opened step by step without
-following links, and the open file is what gets bind-mounted (upstream pkg/volume/util/subpath, CVE-2017-1002101).
+A container may change its volume during resolution. So the path is opened one component at a time without following
+links, and the open file is bind-mounted (upstream pkg/volume/util/subpath, CVE-2017-1002101).
 """
 
 from __future__ import annotations
@@ -16,17 +16,18 @@ MAX_READ_BYTES = 1 << 20
 
 
 class SubPathError(Exception):
-    """The path is no part of the volume, or cannot be made."""
+    """The path is outside the volume or cannot be created."""
 
 
 class MissingPath(SubPathError):
-    """There is nothing of that name."""
+    """The path does not exist."""
 
 
 def open_inside(base: str, relative: str, *, create: bool) -> int:
-    """An O_PATH descriptor of `relative` under `base`; missing folders are made if `create`. Raises SubPathError.
+    """Return an O_PATH descriptor for `relative` under `base`, creating missing directories if `create`.
 
-    Links are followed by hand, and only while they stay inside: ConfigMap volumes are made of them.
+    Symlinks, which ConfigMap volumes consist of, are resolved manually. Raises SubPathError if the path leaves `base`
+    or cannot be opened.
     """
     root = os.open(base, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     stack = [root]
@@ -77,7 +78,7 @@ def _step(folder: int, part: str, relative: str, *, create: bool) -> int:
 
 
 def read_inside(base: str, relative: str) -> bytes | None:
-    """A small file of the volume; None when there is none. Raises SubPathError, OSError."""
+    """Read a small file in the volume, or return None if it is missing. Raises SubPathError or OSError on failure."""
     try:
         descriptor = open_inside(base, relative, create=False)
     except MissingPath:

@@ -1,4 +1,4 @@
-"""Service account tokens of running pods: asked for once, renewed when 80 % of their life is over."""
+"""Caches pods' service account tokens, and renews them after 80 % of their lifetime or at most a day."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ class Tokens:
         self._tokens: dict[tuple[str, str, int], Token] = {}
 
     async def get(self, pod: JsonObject, audience: str, expiration_s: int) -> str:
-        """A token that is good for a while. Raises ApiError when there is none."""
+        """Return a valid token. Raises ApiError if the request fails and no usable one is cached."""
         return (await self.held(pod, audience, expiration_s)).text
 
     async def held(self, pod: JsonObject, audience: str, expiration_s: int) -> Token:
-        """The same with its times."""
+        """Return a valid token with its renewal and expiry times."""
         key = (meta.uid(pod), audience, expiration_s)
         now = self._clock.now()
         held = self._tokens.get(key)
@@ -54,7 +54,7 @@ class Tokens:
         return self._tokens[key]
 
     def renew_in_s(self, pod_uid: str) -> float | None:
-        """Until the first of a pod's tokens must be renewed."""
+        """Return the seconds until the first of a pod's tokens must be renewed, or None if it has none."""
         times = [token.renew_at for key, token in self._tokens.items() if key[0] == pod_uid]
         return max(1.0, min(times) - self._clock.now()) if times else None
 

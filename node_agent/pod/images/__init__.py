@@ -1,1 +1,1 @@
-"""Images for pods: pulling them, whose credentials fit, and who may use one that is there."""
+"""Container images: pulling them, finding their credentials, and deciding which pods may use a cached one."""

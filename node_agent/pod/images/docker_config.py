@@ -1,4 +1,5 @@
-"""Logins that a node has for all its pods: Docker's config.json in the agent's folder, as a kubelet reads it."""
+"""Node-wide registry credentials from Docker's config.json in the kubelet's root directory, as upstream reads
+them."""
 
 from __future__ import annotations
 
@@ -20,13 +21,13 @@ class DockerConfig:
         self._path = path
 
     def forget(self, pod_uid: str) -> None:
-        """Nothing is kept."""
+        """Do nothing, since there is no per-pod state."""
 
     async def find(self, pod: JsonObject, reference: str) -> list[Credential]:
         return keyring.find(self._read(), reference)
 
     def _read(self) -> list[tuple[str, Credential]]:
-        """Anew for each pull, as logins end and are renewed."""
+        """Read the credentials from the file. This happens for every pull, because they expire and are renewed."""
         try:
             with open(self._path, "rb") as file:
                 config = json.loads(file.read(MAX_BYTES))

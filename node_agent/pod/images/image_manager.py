@@ -1,4 +1,4 @@
-"""Images for containers: pull policy, credentials, back-off between failed pulls (upstream pkg/kubelet/images)."""
+"""Ensures that containers' images are present: pull policy, credentials and backoff (upstream pkg/kubelet/images)."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ log = logs.get("node_agent.pod.images.image_manager")
 
 PARALLEL_PULLS = 4
 STALLED_S = 60.0
-"""A pull in which nothing moves for so long is told of."""
+"""A pull that makes no progress for this long is reported in an event."""
 SHOW_FAILURE_S = 2.0
-"""ErrImagePull is shown so long, then ImagePullBackOff until the next try."""
+"""How long ErrImagePull is shown before it turns into ImagePullBackOff until the next attempt."""
 _PULLED_ANYWAY = (
     "The node has this image, but imagePullPolicy Always (the default for the tag latest) asks its registry: "
     "set imagePullPolicy: IfNotPresent to use the node's"
@@ -35,7 +35,7 @@ _RUNTIME_REASONS = {
     "RegistryUnavailable": "the registry is unavailable",
     "SignatureValidationFailed": "the signature validation failed",
 }
-"""What a runtime may begin its message with (k8s.io/cri-api/pkg/errors)."""
+"""Error prefixes that a runtime may use (k8s.io/cri-api/pkg/errors), with their explanations."""
 _REFERENCE = re.compile(
     r"(?:[a-zA-Z0-9][a-zA-Z0-9.-]*(?::[0-9]+)?/)?[a-z0-9]+(?:(?:\.|_{1,2}|-+|/)[a-z0-9]+)*"
     r"(?::[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})?(?:@[a-z0-9]+:[0-9a-f]{32,})?"
@@ -43,7 +43,7 @@ _REFERENCE = re.compile(
 
 
 class ImageError(Exception):
-    """`reason` is the container's waiting reason; `retry_s` when to look again."""
+    """An image is unavailable. `reason` is the container's waiting reason, and `retry_s` the delay before a retry."""
 
     def __init__(self, reason: str, message: str, retry_s: float) -> None:
         super().__init__(message)
@@ -53,7 +53,7 @@ class ImageError(Exception):
 
 
 def with_tag(image: str) -> str:
-    """The reference with its default tag. Raises ValueError for what is no reference."""
+    """Return the reference with the default tag added if needed. Raises ValueError if it is invalid."""
     if not _REFERENCE.fullmatch(image):
         raise ValueError(f'couldn\'t parse image name "{image}": invalid reference format')
     last = image.rsplit("/", 1)[-1]
@@ -71,7 +71,7 @@ class ImageManager:
         loopback_folder: str = "",
         keyrings: Sequence[Keyring] = (),
     ) -> None:
-        """`lookup` finds the secrets of registries; `loopback_folder` is as `loopback_hosts` takes it."""
+        """Create the manager. `lookup` fetches pull secrets, and `loopback_folder` is passed to `loopback_hosts`."""
         self._loopback_folder = loopback_folder
         self._keyrings = keyrings
         self.records = records
@@ -82,16 +82,16 @@ class ImageManager:
         self._backoff = backoff.Backoff()
         self._slots = asyncio.Semaphore(PARALLEL_PULLS)
         self._last_error: dict[str, tuple[str, str]] = {}
-        """(reason, message) of a pull, by pod and image: it is said again while the back-off runs."""
+        """The (reason, message) of the last failed pull, by pod and image. It is repeated during the backoff."""
         self._failures: dict[str, float] = {}
-        """When that was."""
+        """The time of the last failed pull, by pod and image."""
         self._pull_s: dict[str, float] = {}
-        """By pod."""
+        """The total pull time by pod UID."""
         self._missing_secrets: dict[str, list[str]] = {}
-        """As each pod was last told."""
+        """The missing pull secrets last reported for each pod."""
 
     def pull_s(self, pod_uid: str) -> float:
-        """How long the pulls took that brought a pod's images."""
+        """Return the total seconds spent pulling the pod's images."""
         return self._pull_s.get(pod_uid, 0.0)
 
     def forget(self, pod_uid: str) -> None:
@@ -105,7 +105,10 @@ class ImageManager:
             self._backoff.forget(key)
 
     async def ensure(self, pod: JsonObject, container: JsonObject, sandbox: SandboxConfig, field_path: str) -> Image:
-        """The image, present on the node. Raises ImageError, and RuntimeFailure when the runtime is away."""
+        """Return the image, pulling it if needed.
+
+        Raises ImageError, or RuntimeFailure if the runtime is unavailable.
+        """
         name = str(container.get("image") or "")
         recorder, runtime = self._recorder, self._runtime
         try:
@@ -138,7 +141,7 @@ class ImageManager:
             raise ImageError(error.reason, f"{error.message}. {_PULLED_ANYWAY}", error.retry_s) from None
 
     async def _tell_of_missing_secrets(self, pod: JsonObject) -> None:
-        """Also where the image is here: the next node may not have it."""
+        """Warn about missing pull secrets, even if the image is present, because the next node may not have it."""
         missing = []
         for name in filter(None, (entry.get("name") for entry in meta.spec(pod).get("imagePullSecrets") or [])):
             try:
@@ -153,7 +156,7 @@ class ImageManager:
             self._recorder.event(pod, "Warning", "FailedToRetrieveImagePullSecret", message)
 
     async def _may_use(self, pod: JsonObject, image: Image, reference: str) -> bool:
-        """Else the registry is asked whether this pod may have it."""
+        """Return whether the pod may use a cached image without proving its access to the registry."""
         if self.records.is_free(image, reference):
             return True
         return self.records.is_for(image, reference, await self._credentials(pod, reference))
@@ -216,7 +219,7 @@ class ImageManager:
     async def _pull_in_slot(
         self, pod: JsonObject, reference: str, present: Image | None, sandbox: SandboxConfig, slot: _Slot
     ) -> Image:
-        """Raises RuntimeFailure. When the pod goes, the image comes all the same, and has its slot until then."""
+        """Pull an image, then release the slot. The pull outlives a deleted pod. Raises RuntimeFailure on failure."""
         try:
             self.records.begin(reference, present)
         except OSError as error:
@@ -233,7 +236,7 @@ class ImageManager:
     async def _pull_with_any(
         self, pod: JsonObject, reference: str, sandbox: SandboxConfig, slot: _Slot
     ) -> tuple[Image, Credential | None]:
-        """Try each credential for the registry, then none. Raises the last RuntimeFailure."""
+        """Pull with each matching credential, then anonymously. Raises the last RuntimeFailure if all fail."""
         runtime = self._runtime
         loopback_hosts.link(self._loopback_folder, reference)
         last: RuntimeFailure | None = None
@@ -251,7 +254,9 @@ class ImageManager:
         raise last or RuntimeFailure(f"image {reference} was not pulled")
 
     async def _credentials(self, pod: JsonObject, reference: str) -> list[Credential]:
-        """From imagePullSecrets, then the node's. A secret that is missing or broken is passed over, as upstream."""
+        """Return credentials from imagePullSecrets, then the node's. Missing or broken secrets are skipped, as
+        upstream.
+        """
         listed: list[tuple[str, Credential]] = []
         for entry in meta.spec(pod).get("imagePullSecrets") or []:
             try:
@@ -267,7 +272,7 @@ class ImageManager:
 
 
 class _Slot:
-    """One of the pulls that may run at a time; one that stands still makes room for others."""
+    """A slot for one concurrent pull. A stalled pull releases its slot so that others can proceed."""
 
     def __init__(self, slots: asyncio.Semaphore, tell: Callable[[float], None]) -> None:
         self._slots = slots
@@ -276,7 +281,7 @@ class _Slot:
         self._told = False
 
     def stands(self, still_s: float) -> None:
-        """To be called now and then while nothing moves."""
+        """Release the slot and report a long stall once. Called periodically while the pull makes no progress."""
         self.release()
         if still_s >= STALLED_S and not self._told:
             self._told = True
@@ -289,7 +294,7 @@ class _Slot:
 
 
 def _pull_error(image: str, said: str) -> tuple[str, str]:
-    """(reason, message) of a container that waits, from what the runtime `said`."""
+    """Return the container's waiting (reason, message) for the runtime's error text."""
     for reason, because in _RUNTIME_REASONS.items():
         if said.startswith(reason):
             return reason, f"image pull failed for {image} because {because}{said.removeprefix(reason)}"
@@ -297,7 +302,7 @@ def _pull_error(image: str, said: str) -> tuple[str, str]:
 
 
 def _duration(seconds: float) -> str:
-    """As Go prints a duration in whole milliseconds: `35ms`, `1.2s`."""
+    """Format a duration in whole milliseconds as Go does: `35ms`, `1.2s`."""
     if seconds < 1:
         return f"{int(seconds * 1000)}ms"
     if seconds < 60:

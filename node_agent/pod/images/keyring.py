@@ -1,4 +1,4 @@
-"""Which credentials are for an image; pure (upstream pkg/credentialprovider/keyring.go)."""
+"""Pure functions that match registry credentials to an image (upstream pkg/credentialprovider/keyring.go)."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from argosy.objects.types import JsonObject
 
 DEFAULT_REGISTRY = "docker.io"
 DEFAULT_KEYS = ("index.docker.io", "registry-1.docker.io", DEFAULT_REGISTRY)
-"""What secrets call it; the first is Docker's own way."""
+"""The names that secrets use for Docker Hub. The first is the one that Docker writes."""
 
 
 class Holder(Enum):
-    """Whose a credential is, and so what is pulled with it."""
+    """The owner of a credential, which decides who may use the images pulled with it."""
 
     SECRET = "secret"  # noqa: S105  # a kind of object
     ACCOUNT = "service account"
@@ -34,29 +34,29 @@ class Holder(Enum):
 class Credential:
     auth: Auth
     uid: str = ""
-    """Of the Secret or service account that it is from."""
+    """The UID of the Secret or service account that the credential comes from."""
     namespace: str = ""
     name: str = ""
     holder: Holder = Holder.SECRET
 
     @property
     def digest(self) -> str:
-        """Tells credentials apart without saying them."""
+        """A hash that identifies the credential without revealing it."""
         parts = (self.auth.username, self.auth.password, self.auth.identity_token)
         return hashlib.sha256(json.dumps(parts).encode()).hexdigest()
 
 
 class Keyring(Protocol):
-    """Credentials that are no pod's pull secrets."""
+    """A source of credentials other than a pod's pull secrets."""
 
     async def find(self, pod: JsonObject, reference: str) -> list[Credential]:
-        """Those for an image, best first."""
+        """Return the credentials for an image, best match first."""
 
     def forget(self, pod_uid: str) -> None: ...
 
 
 def repository(reference: str) -> str:
-    """An image's whole name without tag and digest: `docker.io/library/busybox`."""
+    """Return an image's full name without tag or digest, such as `docker.io/library/busybox`."""
     name = reference.partition("@")[0]
     folder, slash, last = name.rpartition("/")
     name = folder + slash + last.partition(":")[0]
@@ -69,9 +69,9 @@ def repository(reference: str) -> str:
 
 
 def entries(secret: JsonObject) -> list[tuple[str, Credential]]:
-    """(place, credential) of a dockerconfigjson or dockercfg secret; a place is a host, perhaps with a path.
+    """Return the (place, credential) pairs of a dockerconfigjson or dockercfg Secret.
 
-    Raises ValueError.
+    A place is a host with an optional path. Raises ValueError if the Secret is malformed.
     """
     data = secret.get("data") or {}
     if ".dockerconfigjson" in data:
@@ -84,34 +84,34 @@ def entries(secret: JsonObject) -> list[tuple[str, Credential]]:
 
 
 def logins(auths: JsonObject, whose: Credential) -> list[tuple[str, Credential]]:
-    """The same of Docker's table of logins by server. Raises ValueError."""
+    """Return the (place, credential) pairs of Docker's `auths` table. Raises ValueError if an entry is malformed."""
     return [(place_of(server), replace(whose, auth=_auth(server, entry))) for server, entry in auths.items()]
 
 
 def place_of(server: str) -> str:
-    """`https://registry/v2/` is `registry`."""
+    """Strip the scheme and API version from a server URL: `https://registry/v2/` becomes `registry`."""
     host, slash, path = re.sub(r"^https?://", "", server).partition("/")
     path = re.sub(r"^v[12]/", "", path)
     return f"{host}{slash}{path}" if path else host
 
 
 def _auth(server: str, entry: JsonObject) -> Auth:
-    """Raises ValueError."""
+    """Parse one `auths` entry. Raises ValueError if its `auth` field is malformed."""
     user, password = str(entry.get("username", "")), str(entry.get("password", ""))
     if entry.get("auth"):
         try:
-            # Some tools write it without padding, and more of that than is needed does no harm.
+            # Some tools omit the base64 padding, and extra padding is harmless.
             user, colon, password = base64.b64decode(f"{entry['auth']}==").decode().partition(":")
         except (binascii.Error, UnicodeDecodeError) as error:
             raise ValueError(f"auth of {server}: {error}") from None
         if not colon:
             raise ValueError(f"auth of {server} must be formatted as base64(username:password)")
-    # No server, as upstream: containerd would hold it against the mirror's host, and refuse one with a port.
+    # Leave the server empty, as upstream: containerd would compare it with the mirror's host and reject a port.
     return Auth(user, password, "", str(entry.get("identitytoken", "")))
 
 
 def find(listed: Iterable[tuple[str, Credential]], reference: str) -> list[Credential]:
-    """Those for an image, the longest paths first; for Docker's registry also what stands under its old names."""
+    """Return the credentials that match an image, longest path first. Docker Hub falls back to its legacy names."""
     image, known = repository(reference), list(listed)
     found = [(place, credential) for place, credential in known if matches(place, image)]
     if not found and image.startswith(f"{DEFAULT_REGISTRY}/"):
@@ -120,7 +120,10 @@ def find(listed: Iterable[tuple[str, Credential]], reference: str) -> list[Crede
 
 
 def matches(place: str, image: str) -> bool:
-    """Each part of the host may be a glob, and stands for one part: `*.example.com` is no `a.b.example.com`."""
+    """Return whether `place` covers the image.
+
+    Globs match one host label: `*.example.com` misses `a.b.example.com`.
+    """
     (host, port, path), (wanted_host, wanted_port, wanted_path) = _split(place), _split(image)
     parts, wanted = host.split("."), wanted_host.split(".")
     if port != wanted_port or len(parts) != len(wanted) or not wanted_path.startswith(path):
@@ -131,7 +134,7 @@ def matches(place: str, image: str) -> bool:
 
 
 def _split(place: str) -> tuple[str, str, str]:
-    """(host, port, path)"""
+    """Split a place into (host, port, path)."""
     address, slash, path = place.partition("/")
     host, colon, port = address.rpartition(":")
     return (host, port, slash + path) if colon and port.isdecimal() else (address, "", slash + path)

@@ -1,6 +1,6 @@
-"""Tells containerd how to reach a registry on loopback that only an image names, such as `localhost:5001/app`.
+"""Configures containerd for a loopback registry that is known only from an image name, such as `localhost:5001/app`.
 
-containerd has a folder for each registry and no patterns, so each port gets a link to one folder for them all.
+containerd needs a hosts directory per registry and supports no patterns, so each port gets a symlink to a shared one.
 """
 
 from __future__ import annotations
@@ -14,7 +14,10 @@ _ON_LOOPBACK: Final = re.compile(r"((?:localhost|127\.0\.0\.1):[1-9][0-9]{0,4})/
 
 
 def link(folder: str, reference: str) -> None:
-    """Beside `folder`, unless the registry has its own. Without a link containerd asks the node itself."""
+    """Link a loopback registry to `folder` unless it has its own config.
+
+    Otherwise containerd dials the node itself.
+    """
     found = _ON_LOOPBACK.match(reference)
     if folder and found:
         with contextlib.suppress(OSError):

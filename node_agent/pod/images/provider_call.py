@@ -1,6 +1,6 @@
-"""One run of a credential provider: a request on its input, an answer on its output.
+"""Runs a credential provider once, with the request on its stdin and the response on its stdout.
 
-What it prints may be a password, so no error of this module quotes its output.
+The output may contain a password, so no error raised here quotes it.
 """
 
 from __future__ import annotations
@@ -31,22 +31,22 @@ SCOPES: Final = ("Image", "Registry", "Global")
 
 
 class ProviderError(Exception):
-    """It gave no credentials; the text says why, and may be shown to all."""
+    """The provider returned no credentials. The message says why and is safe to show to anyone."""
 
 
 @dataclass(frozen=True)
 class Answer:
     logins: Mapping[str, Auth]
-    """By the images that each is for, as `matchImages` has them."""
+    """The credentials by image pattern, in the syntax of `matchImages`."""
     scope: str
-    """What it holds for: one of SCOPES."""
+    """The response's cache key type, one of SCOPES."""
     cache_s: float
 
 
 async def ask(
     provider: Provider, image: str, token: str = "", annotations: Mapping[str, str] | None = None
 ) -> Answer:
-    """Raises ProviderError."""
+    """Run the provider and return its response for an image. Raises ProviderError on any failure."""
     request = {
         "apiVersion": provider.protocol,
         "kind": "CredentialProviderRequest",
@@ -65,7 +65,7 @@ async def ask(
 
 
 async def _run(provider: Provider, request: bytes) -> bytes:
-    """What it printed. It is ended, with what it has started, whatever happens here."""
+    """Run the provider and return its stdout. Its whole process group is always killed afterwards."""
     process = _start(provider, request)
     assert process.stdout is not None
     assert process.stderr is not None
@@ -88,7 +88,7 @@ async def _run(provider: Provider, request: bytes) -> bytes:
 
 
 def _start(provider: Provider, request: bytes) -> subprocess.Popen[bytes]:
-    """By the standard library, which uses vfork where the event loop would fork. Raises OSError, ValueError."""
+    """Start the provider with `subprocess`, which uses vfork, unlike the event loop. Raises OSError or ValueError."""
     with open(syscalls.memfd_create("request"), "w+b") as given:
         given.write(request)
         given.seek(0)
@@ -103,7 +103,7 @@ def _start(provider: Provider, request: bytes) -> subprocess.Popen[bytes]:
 
 
 async def _read(pipe: IO[bytes]) -> bytes:
-    """To its end. Raises ProviderError."""
+    """Read a pipe to its end. Raises ProviderError if the output is too large."""
     data = bytearray()
     with pipe:
         while len(data) <= MAX_OUTPUT_BYTES:
@@ -133,7 +133,7 @@ async def _readable(descriptor: int) -> None:
 
 
 def _answer(provider: Provider, printed: bytes) -> Answer:
-    """Raises ProviderError."""
+    """Parse the provider's output. Raises ProviderError if it is not a valid response."""
     try:
         said = json.loads(printed)
         if (said.get("apiVersion"), said.get("kind")) != (provider.protocol, "CredentialProviderResponse"):

@@ -1,6 +1,6 @@
-"""A CredentialProviderConfig, from a file or a folder of them (upstream pkg/credentialprovider/plugin/config.go).
+"""Loads a CredentialProviderConfig from a file or directory (upstream pkg/credentialprovider/plugin/config.go).
 
-As strict as the kubelet: a field that is unknown or there twice is an error.
+As upstream, unknown and duplicate fields are errors.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ _PATTERN: Final = re.compile(r"(\[[0-9a-fA-F:]+\]|[^\s/:@]+)(:[0-9]+)?(/[^\s*]*)
 
 @dataclass(frozen=True)
 class TokenAttributes:
-    """For a provider that is given a token of the pod's service account."""
+    """The settings of a provider that receives a token of the pod's service account."""
 
     audience: str
     needs_account: bool
     is_cached_by_token: bool
-    """Else by account."""
+    """Whether responses are cached per token rather than per service account."""
     required: Sequence[str] = ()
-    """Annotations of the account without which the provider is not asked."""
+    """The annotations that the service account must have for the provider to be called."""
     optional: Sequence[str] = ()
 
 
@@ -44,7 +44,7 @@ class Provider:
     protocol: str
     match_images: Sequence[str]
     cache_s: float
-    """Where its answer does not say."""
+    """The cache duration for responses that specify none."""
     token: TokenAttributes | None = None
 
 
@@ -99,7 +99,10 @@ _CONFIG: Final = Record(
 
 
 def load(path: str, programs: str) -> tuple[list[Provider], str]:
-    """(providers, a hash of their configuration); `programs` is their folder. Raises Mistake, OSError."""
+    """Return the providers and a hash of their configuration. `programs` is the directory of their binaries.
+
+    Raises Mistake if the configuration is invalid, or OSError if it cannot be read.
+    """
     files = [path]
     if os.path.isdir(path):
         files = [os.path.join(path, name) for name in sorted(os.listdir(path)) if name.endswith(ENDINGS)]

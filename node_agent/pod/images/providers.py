@@ -1,6 +1,6 @@
-"""Credentials for images from programs on the node, such as ecr-credential-provider, remembered as long as they say.
+"""Gets image credentials from provider binaries such as ecr-credential-provider, and caches them as they specify.
 
-Upstream: pkg/credentialprovider/plugin. It is loaded only on a node that has such programs.
+Upstream: pkg/credentialprovider/plugin. Imported only on nodes that configure providers.
 """
 
 from __future__ import annotations
@@ -34,17 +34,17 @@ PARALLEL_CALLS: Final = 8
 
 
 class Tokens(Protocol):
-    """Of pods' service accounts."""
+    """A source of tokens for pods' service accounts."""
 
     async def get(self, pod: JsonObject, audience: str, expiration_s: int) -> str:
-        """Raises ApiError."""
+        """Return a token for the pod's service account. Raises ApiError if the request fails."""
 
     def forget(self, pod_uid: str) -> None: ...
 
 
 @dataclass(frozen=True)
 class _Asker:
-    """In whose name a provider is asked: the node's, or that of a pod's service account."""
+    """The identity on whose behalf a provider is called: the node or a pod's service account."""
 
     holder: Credential = field(default=Credential(Auth(), holder=Holder.NODE))
     token: str = ""
@@ -65,7 +65,7 @@ class Providers:
         recorder: EventRecorder,
         metrics: AgentMetrics,
     ) -> None:
-        """Raises ValueError for a configuration that cannot be, and OSError."""
+        """Load the providers. Raises ValueError if the configuration is invalid, or OSError if it is unreadable."""
         self._providers, metrics.provider_config = provider_config.load(
             config.image_credential_provider_config, config.image_credential_provider_bin_dir
         )
@@ -75,7 +75,7 @@ class Providers:
         self._recorder = recorder
         self._metrics = metrics
         self._answers: dict[Hashable, tuple[float, Answer]] = {}
-        """With the time until which each holds."""
+        """The cached responses, each with its expiry time."""
         self._under_way: dict[Hashable, asyncio.Task[Answer]] = {}
         self._slots = asyncio.Semaphore(PARALLEL_CALLS)
 
@@ -83,7 +83,10 @@ class Providers:
         self._tokens.forget(pod_uid)
 
     async def find(self, pod: JsonObject, reference: str) -> list[Credential]:
-        """A provider that fails gives none, and the pod an event."""
+        """Return the providers' credentials for an image.
+
+        A failing provider is skipped and reported in a pod event.
+        """
         image, listed = keyring.repository(reference), []
         for provider in self._providers:
             if not any(keyring.matches(pattern, image) for pattern in provider.match_images):
@@ -100,7 +103,10 @@ class Providers:
         return keyring.find(listed, reference)
 
     async def _asker(self, provider: Provider, pod: JsonObject) -> _Asker | None:
-        """None: the provider is not for this pod. Raises ApiError, ProviderError."""
+        """Return the identity for the call, or None if the provider does not apply.
+
+        Raises ApiError or ProviderError.
+        """
         wanted, name = provider.token, str(meta.spec(pod).get("serviceAccountName") or "")
         if wanted is None or not name:
             return None if wanted is not None and wanted.needs_account else _Asker()
@@ -117,7 +123,7 @@ class Providers:
         )
 
     async def _answer(self, provider: Provider, image: str, asker: _Asker) -> Answer:
-        """A remembered one, or that of one run for all who ask the same meanwhile. Raises ProviderError."""
+        """Return a cached response, or run the provider once for all identical requests. Raises ProviderError."""
         for scope in SCOPES:
             until_s, answer = self._answers.get(_key(provider, scope, image, asker), (0.0, None))
             if answer is not None and self._clock.now() < until_s:
@@ -149,7 +155,7 @@ class Providers:
 
 
 def _key(provider: Provider, scope: str, image: str, asker: _Asker) -> Hashable:
-    """What an answer is remembered by."""
+    """Return the cache key for a response."""
     subject = {"Image": image, "Registry": image.partition("/")[0], "Global": ""}[scope]
     return (
         provider.name,

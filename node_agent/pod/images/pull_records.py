@@ -1,8 +1,8 @@
-"""Which pods may use an image that is on the node already (KEP-2535, upstream pkg/kubelet/images/pullmanager).
+"""Decides which pods may use an image already on the node (KEP-2535, upstream pkg/kubelet/images/pullmanager).
 
-What this node pulled with somebody's credentials is for pods that have them, too; others must show at the registry
-that they may have it. Images that were loaded into the node are for all (`NeverVerifyPreloadedImages`, the default).
-Records outlive the agent, as images do; none holds a password.
+An image pulled with credentials is available to pods that have the same credentials; other pods must prove their
+access to the registry. By default (`NeverVerifyPreloadedImages`), preloaded images are available to all. Like images,
+the records survive kubelet restarts. They contain no passwords.
 """
 
 from __future__ import annotations
@@ -28,35 +28,35 @@ NEVER, PRELOADED, ALWAYS = "NeverVerify", "NeverVerifyPreloadedImages", "AlwaysV
 ALLOWLISTED = "NeverVerifyAllowlistedImages"
 """Policies of upstream's `imagePullCredentialsVerificationPolicy`."""
 MAX_NAME_CHARS = 200
-"""Of a file."""
+"""The maximum length of a record's file name."""
 MAX_SECRETS = 100
-"""That are remembered of one image."""
+"""The maximum number of secrets recorded per image."""
 _ALLOWED = re.compile(r"([^\s/*@:]+(:[0-9]+)?/)?([^\s/*@:]+/)*([^\s/*@:]+|(?<=/)\*)")
 
 
 class Store(Protocol):
-    """Small JSON objects of two kinds, by a name of any form."""
+    """Storage for small JSON objects, by kind and arbitrary name."""
 
     def load(self, kind: str) -> dict[str, JsonObject]:
-        """What cannot be read has no content."""
+        """Return all objects of a kind by name. Unreadable ones are returned empty."""
 
     def keep(self, kind: str, name: str, content: JsonObject | None) -> None:
-        """None removes it; idempotent. Raises OSError."""
+        """Save an object, or remove it if `content` is None. Idempotent. Raises OSError if the write fails."""
 
 
 class MemoryStore:
-    """A hollow node's."""
+    """A store that persists nothing, for hollow nodes."""
 
     def load(self, kind: str) -> dict[str, JsonObject]:
         return {}
 
     def keep(self, kind: str, name: str, content: JsonObject | None) -> None:
-        """The agent's memory will do."""
+        """Do nothing, since the kubelet's in-memory state is enough."""
 
 
 class FileStore:
     def __init__(self, folder: str, *, durable: bool = False) -> None:
-        """`durable`: a record is on the disk before it takes the place of the former one."""
+        """Store records in `folder`. If `durable`, each is fsynced before it replaces the previous one."""
         self._folder = folder
         self._durable = durable
 
@@ -93,7 +93,10 @@ class FileStore:
 
 class PullRecords:
     def __init__(self, store: Store, policy: str = PRELOADED, allowlist: Sequence[str] = ()) -> None:
-        """`allowlist`: names of images without tags, or `PREFIX/*`. Raises ValueError for what cannot be."""
+        """Load the records.
+
+        `allowlist` holds untagged image names or `PREFIX/*`. Raises ValueError for bad settings.
+        """
         if allowlist and policy != ALLOWLISTED:
             raise ValueError(f"--preloaded-images-verification-allowlist: is for the policy {ALLOWLISTED} alone")
         for name in allowlist:
@@ -109,13 +112,13 @@ class PullRecords:
         self._pulled = store.load(PULLED)
         """By image id: {"names": {repository: {"anyone": bool, "secrets": […], "accounts": […]}}}."""
         self._left = store.load(PULLING)
-        """Pulls that a former agent did not see the end of, by reference."""
+        """The pulls that a previous kubelet left unfinished, by reference."""
         self._settling = asyncio.Lock()
         self._under_way: dict[str, list[str]] = {}
-        """Ids that references had when their pulls began, "" for none."""
+        """For each pull in progress, the image ID that its reference had at the start ("" if none)."""
 
     async def settle(self, runtime: Runtime) -> None:
-        """Take what former pulls brought for pulled by nobody known. Raises RuntimeFailure."""
+        """Record the images from unfinished pulls as pulled with unknown credentials. May raise RuntimeFailure."""
         async with self._settling:
             for reference, content in list(self._left.items()):
                 image = await runtime.image_status(reference)
@@ -125,7 +128,7 @@ class PullRecords:
                 self._write(PULLING, reference, None)
 
     def is_free(self, image: Image, reference: str) -> bool:
-        """Whether any pod may use it."""
+        """Return whether every pod may use the image."""
         record = self._pulled.get(image.id)
         if self._policy == NEVER:
             return True
@@ -137,20 +140,20 @@ class PullRecords:
             return False
         name = repository(reference)
         known = record["names"].get(name)
-        if known is None:  # a name that it was not pulled by was given by who loaded it
+        if known is None:  # A name that it was not pulled under must have been preloaded.
             given = {repository(other) for other in (*image.tags, *image.digests)}
             return self._trusts_loaded(reference) and name in given
         return bool(known.get("anyone"))
 
     def _trusts_loaded(self, reference: str) -> bool:
-        """Whether an image that the node did not pull is for all."""
+        """Return whether the policy lets every pod use this image if it was preloaded."""
         name = repository(reference)
         return self._policy == PRELOADED or any(
             name.startswith(item[:-1]) if item.endswith("*") else name == repository(item) for item in self._allowlist
         )
 
     def is_for(self, image: Image, reference: str, credentials: Sequence[Credential]) -> bool:
-        """Whether one of these has opened it before: the same account or secret, or the same login in another."""
+        """Return whether one of `credentials` has pulled the image before: the same account, Secret or login."""
         known = self._names(image.id).get(repository(reference)) or {}
         if any(item.holder is Holder.ACCOUNT and _origin(item) in known.get("accounts", ()) for item in credentials):
             return True
@@ -166,14 +169,14 @@ class PullRecords:
         return False
 
     def begin(self, reference: str, present: Image | None) -> None:
-        """A pull begins. Raises OSError."""
+        """Record the intent to pull. Raises OSError if it cannot be saved."""
         had = present.id if present is not None else ""
         if reference not in self._under_way:
             self._store.keep(PULLING, reference, {"had": had})
         self._under_way.setdefault(reference, []).append(had)
 
     def end(self, reference: str, image: Image | None = None, credential: Credential | None = None) -> None:
-        """It has ended; `image` is what came, `credential` what opened it: none when anybody gets it."""
+        """Record the end of a pull: the `image` if it succeeded, and the `credential` used (None if anonymous)."""
         if image is not None:
             self._note(image.id, reference, _opened_by(credential))
         under_way = self._under_way[reference]
@@ -214,7 +217,7 @@ class PullRecords:
 
 
 def _opened_by(credential: Credential | None) -> JsonObject:
-    """What the node's own credentials open, they open for every pod of it."""
+    """Return the access that a pull grants. Anonymous pulls and node credentials grant it to every pod."""
     if credential is None or credential.holder is Holder.NODE:
         return {"anyone": True}
     if credential.holder is Holder.ACCOUNT:

@@ -1,4 +1,4 @@
-"""Probe by a command in the container: exit code 0 is success."""
+"""The exec probe, which runs a command in the container and succeeds on exit code 0."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Probe by the gRPC health checking protocol."""
+"""The gRPC probe, which uses the gRPC health checking protocol."""
 
 from __future__ import annotations
 

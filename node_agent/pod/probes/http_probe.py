@@ -1,4 +1,4 @@
-"""Probe by an HTTP GET: 200 to 399 is success; redirects are followed on the same host only."""
+"""The HTTP GET probe. Statuses 200 to 399 succeed, and redirects are followed only on the same host."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ async def probe_http(http: HttpClient, action: JsonObject, subject: Subject, tim
 
 
 def _as_go(message: str, url: str) -> str:
-    """A failed connection in the words that people search for."""
+    """Word a connection error as Go does, since that is the text people search for."""
     text = message.removeprefix(f"{url}: ")
     if text in ("connection refused", "no route to host", "network is unreachable"):
         parts = urlsplit(url)

@@ -1,4 +1,4 @@
-"""One probe, once: the protocol, and what comes of it."""
+"""The protocol for running a probe once, and its result types."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ class Outcome(Enum):
     SUCCESS = "success"
     FAILURE = "failure"
     WARNING = "warning"
-    """Counts as a success, and is told as an event."""
+    """Counts as a success, but is reported in an event."""
     UNKNOWN = "unknown"
-    """The probe itself could not be made; it counts for nothing."""
+    """The probe could not be run. It counts as neither success nor failure."""
 
 
 @dataclass(frozen=True)
@@ -27,7 +27,7 @@ class Result:
 
 @dataclass(frozen=True)
 class Subject:
-    """What is probed."""
+    """The container to probe."""
 
     pod: JsonObject
     container: JsonObject
@@ -37,4 +37,4 @@ class Subject:
 
 class Prober(Protocol):
     async def probe(self, probe: JsonObject, subject: Subject, timeout_s: float) -> Result:
-        """Never raises but for cancellation."""
+        """Run the probe once. Never raises, except on cancellation."""

@@ -1,7 +1,8 @@
-"""Runs the probes of every container on the node, and remembers what they say (upstream pkg/kubelet/prober).
+"""Runs the probes of every container on the node and keeps their results (upstream pkg/kubelet/prober).
 
-A task per probe of a running container: the startup probe first; liveness and readiness wait for its success. A
-liveness or startup probe that failed often enough marks its container, and the pod's worker ends it.
+Each probe of a running container has its own task. Liveness and readiness probes wait for the startup probe to
+succeed. A liveness or startup probe that reaches its failure threshold marks the container, and the pod's worker
+stops it.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ KINDS = ("startup", "liveness", "readiness")
 _TITLES = {"startup": "Startup", "liveness": "Liveness", "readiness": "Readiness"}
 _UNKNOWN_RETRIES = 3
 FIRST_PROBE_S = 0.3
-"""A container is not probed sooner after its start: a server just opening its port would lose a whole period."""
+"""The minimum delay before the first probe. Otherwise a server that is just opening its port would lose a period."""
 
 
 @dataclass
@@ -45,13 +46,13 @@ class _Probed:
     ready: bool
     failed: str = ""
     paused_until_s: float = -math.inf
-    """Probes that began before do not count."""
+    """Probes that began before this time are ignored."""
     tasks: dict[str, asyncio.Task[None]] = field(default_factory=dict)
 
 
 class ProbeManager:
     def __init__(self, host: Host, prober: Prober, recorder: EventRecorder, changed: Callable[[str], None]) -> None:
-        """`changed` is called with a pod's uid when one of its results did."""
+        """Create the manager. `changed` is called with a pod's UID when one of its probe results changes."""
         self._host = host
         self._prober = prober
         self._recorder = recorder
@@ -60,21 +61,21 @@ class ProbeManager:
         self.metrics = ProbeMetrics()
 
     def ready(self, pod_uid: str) -> Mapping[str, bool]:
-        """By container id."""
+        """Return the readiness of the pod's containers by ID."""
         return {item.container_id: item.ready for item in self._pods.get(pod_uid, {}).values()}
 
     def startup_results(self, pod_uid: str) -> Mapping[str, bool]:
         return {item.container_id: item.started for item in self._pods.get(pod_uid, {}).values()}
 
     def failures(self, pod_uid: str) -> Mapping[str, str]:
-        """Containers that must be ended: `startup` or `liveness` by container id."""
+        """Return the containers that must be stopped: the failed probe (`startup` or `liveness`) by container ID."""
         return {item.container_id: item.failed for item in self._pods.get(pod_uid, {}).values() if item.failed}
 
     def health(self, pod_uid: str) -> ContainerHealth:
         return ContainerHealth(self.failures(pod_uid), self.startup_results(pod_uid))
 
     def sync(self, pod: JsonObject, seen: PodState) -> None:
-        """Start the probes of containers that came, end those of containers that went."""
+        """Start the probes of newly running containers and cancel those of stopped ones."""
         probed = self._pods.setdefault(meta.uid(pod), {})
         spec = meta.spec(pod)
         current: dict[str, None] = {}
@@ -90,7 +91,7 @@ class ProbeManager:
             _cancel(probed.pop(container_id))
 
     def ending(self, pod_uid: str) -> None:
-        """The pod is being ended: only readiness still matters."""
+        """Cancel a terminating pod's startup and liveness probes. Only readiness still matters."""
         for item in self._pods.get(pod_uid, {}).values():
             for kind in ("startup", "liveness"):
                 task = item.tasks.pop(kind, None)
@@ -99,7 +100,7 @@ class ProbeManager:
 
     @contextlib.contextmanager
     def excused(self, pod_uid: str) -> Iterator[None]:
-        """While the agent itself keeps a pod from running, its containers are not probed."""
+        """Suspend the pod's probes while the kubelet itself has the pod frozen."""
         paused = list(self._pods.get(pod_uid, {}).values())
         for item in paused:
             item.paused_until_s = math.inf
@@ -115,7 +116,7 @@ class ProbeManager:
             _cancel(item)
 
     def _begin(self, pod: JsonObject, container: JsonObject, status: ContainerStatus, seen: PodState) -> _Probed:
-        """A container that this agent's forerunner knew as ready stays so until a probe says otherwise."""
+        """Start a container's probes. One that the previous kubelet reported ready stays so until a probe fails."""
         messages = [
             item
             for name in ("initContainerStatuses", "containerStatuses")
@@ -148,7 +149,7 @@ class ProbeManager:
         passes_needed = max(1, int(probe.get("successThreshold") or 1))
         failures_allowed = max(1, int(probe.get("failureThreshold") or 3))
         delay_s = max(FIRST_PROBE_S, float(probe.get("initialDelaySeconds") or 0))
-        # The runtime's clock may be ahead of this one: what started in the future started now.
+        # The runtime's clock may be ahead of ours, so treat a future start time as now.
         age_s = max(0.0, self._host.clock.now() - container_started_at)
         await asyncio.sleep(max(0.0, delay_s - age_s))
         last = Outcome.UNKNOWN
@@ -182,7 +183,7 @@ class ProbeManager:
         return result
 
     def _conclude(self, kind: str, item: _Probed, outcome: Outcome) -> bool:
-        """Take over a settled outcome; whether the probe has done its work."""
+        """Apply an outcome that has reached its threshold, and return whether the probe is finished."""
         success = outcome is Outcome.SUCCESS
         before = (item.started, item.ready, item.failed)
         if kind == "readiness":

@@ -1,6 +1,6 @@
-"""How often each probe was made, how it ended and how long it took: for the kubelet's `/metrics/probes`.
+"""Counts probe results and durations for the kubelet's `/metrics/probes`.
 
-Kept by pod, so that it goes with the pod (upstream pkg/kubelet/prober/prober_manager.go).
+They are kept per pod, so that they are removed with it (upstream pkg/kubelet/prober/prober_manager.go).
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class PodProbes:
     namespace: str
     pod: str
     results: dict[tuple[str, str, str], int] = field(default_factory=dict)
-    """By container, `Liveness`, `Readiness` or `Startup`, and result."""
+    """The counts by container, probe type (`Liveness`, `Readiness` or `Startup`) and result."""
     seconds: Histogram = field(default_factory=lambda: Histogram(labels=("container", "probe_type")))
 
 
@@ -48,5 +48,5 @@ class ProbeMetrics:
         self._pods.pop(pod_uid, None)
 
     def pods(self) -> Iterator[tuple[str, PodProbes]]:
-        """With their uids."""
+        """Yield each pod's UID and probe metrics."""
         yield from self._pods.items()

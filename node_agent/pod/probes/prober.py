@@ -1,4 +1,4 @@
-"""The real prober: picks the probe's kind."""
+"""The prober of real nodes, which dispatches to the exec, HTTP, TCP or gRPC probe."""
 
 from __future__ import annotations
 

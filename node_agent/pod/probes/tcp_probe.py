@@ -1,4 +1,4 @@
-"""Probe by opening a TCP connection."""
+"""The TCP probe, which succeeds if it can open a connection."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Pods that are resized in place: what they were granted, and giving it to them (KEP-1287)."""
+"""In-place pod resize: allocating the new resources and applying them to containers (KEP-1287)."""

@@ -1,7 +1,7 @@
-"""What a pod was granted on this node, while it asks for something else: the rules of resizing; pure (KEP-1287).
+"""The rules of in-place pod resize, as pure functions (KEP-1287).
 
-Upstream: pkg/kubelet/allocation and pkg/kubelet/kuberuntime (`computePodResizeAction`). Allocated is what the node
-admitted the pod with, or a resize since; actual is what its containers' groups were last set to.
+Upstream: pkg/kubelet/allocation and pkg/kubelet/kuberuntime (`computePodResizeAction`). "Allocated" resources are
+those accepted at admission or in a later resize; "actual" ones are those last applied to the containers' cgroups.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ RESTART = "RestartContainer"
 
 
 def resizable(pod: JsonObject) -> list[JsonObject]:
-    """Containers and sidecars; other init containers keep what they began with."""
+    """Return the sidecars and main containers. Other init containers cannot be resized."""
     spec = meta.spec(pod)
     sidecars = [item for item in spec.get("initContainers") or [] if is_sidecar(item)]
     return [*sidecars, *(spec.get("containers") or [])]
@@ -35,7 +35,7 @@ def allocation_of(pod: JsonObject) -> dict[str, JsonObject]:
 
 
 def with_allocation(pod: JsonObject, allocation: Allocation) -> JsonObject:
-    """`pod` asking for what it was granted; itself when that is what it asks for."""
+    """Return `pod` with its allocated resources in the spec, or the same object if they already match."""
     if all(allocation.get(name, resources) == resources for name, resources in allocation_of(pod).items()):
         return pod
     spec = dict(meta.spec(pod))
@@ -51,7 +51,7 @@ def with_allocation(pod: JsonObject, allocation: Allocation) -> JsonObject:
 
 
 def from_status(pod: JsonObject) -> dict[str, JsonObject]:
-    """What the API was last told of the allocation, for want of a better memory."""
+    """Reconstruct the allocation from the pod's status, for when there is no checkpoint."""
     status = meta.status(pod)
     listed = [*(status.get("containerStatuses") or []), *(status.get("initContainerStatuses") or [])]
     statuses = {item["name"]: item for item in listed if item.get("resources") is not None}
@@ -71,7 +71,7 @@ def from_status(pod: JsonObject) -> dict[str, JsonObject]:
 
 
 def same(left: JsonObject, right: JsonObject, resources: Iterable[str] = COMPUTE) -> bool:
-    """Whether two containers' resources are the same amounts, however they are written."""
+    """Return whether two containers' resources are equal amounts, whatever their units."""
 
     if left == right:
         return True
@@ -84,7 +84,7 @@ def same(left: JsonObject, right: JsonObject, resources: Iterable[str] = COMPUTE
 
 
 def restarts(container: JsonObject, actual: JsonObject) -> bool:
-    """Whether a container must start anew to get what it was granted."""
+    """Return whether the container's resize policy requires a restart to apply its allocated resources."""
     resources = container.get("resources") or {}
     return any(
         policy.get("restartPolicy") == RESTART and not same(resources, actual, (policy.get("resourceName", ""),))
@@ -93,14 +93,14 @@ def restarts(container: JsonObject, actual: JsonObject) -> bool:
 
 
 def grows(new: JsonObject, old: JsonObject) -> bool:
-    """Whether a pod asks for more CPU or memory than before."""
+    """Return whether `new` requests more CPU or memory than `old`."""
     return any(pod_amount(new, resource) > pod_amount(old, resource) for resource in COMPUTE)
 
 
 def refusal(
     pod: JsonObject, granted: JsonObject, others: Iterable[JsonObject], allocatable: Mapping[str, str]
 ) -> tuple[str, str] | None:
-    """(reason, message) why the node cannot grant what `pod` asks for now; `granted` is the pod as it was granted."""
+    """Return (reason, message) if the node cannot fit the resize, else None. `granted` is the pod as allocated."""
     for resource, unit in (("memory", 10**9), ("cpu", 10**6)):
         wanted, there = pod_amount(pod, resource), quantity.parse(allocatable.get(resource, "0")).nano
         if wanted > there:
@@ -116,7 +116,7 @@ def refusal(
 
 
 def ceiling(before: PodLimits, after: PodLimits) -> PodLimits:
-    """Limits that hold neither the old containers nor the new ones back; 0 is no limit."""
+    """Return pod limits wide enough for both the old and the new containers. 0 means unlimited."""
 
     def wider(left: int, right: int) -> int:
         return max(left, right) if left and right else 0
@@ -130,13 +130,13 @@ def ceiling(before: PodLimits, after: PodLimits) -> PodLimits:
 
 
 def shrinks_memory(resources: JsonObject, actual: JsonObject) -> int:
-    """The new memory limit in bytes when it is lower than the present one; else 0."""
+    """Return the new memory limit in bytes if it is lower than the current one, else 0."""
     new, old = amount({"resources": resources}, "limits", "memory"), amount({"resources": actual}, "limits", "memory")
     return new.value if new is not None and (old is None or new.nano < old.nano) else 0
 
 
 def summary(pod: JsonObject, generation: int, error: str = "") -> str:
-    """What events say of a resize, as upstream's pkg/kubelet/events writes it."""
+    """Return the JSON summary for resize events, in the format of upstream's pkg/kubelet/events."""
 
     def amounts(group: str) -> list[JsonObject]:
         return [

@@ -1,8 +1,8 @@
-"""Resizes one pod in place: grants what it asks for when the node has it, then sets its containers' groups.
+"""Resizes one pod in place: allocates the requested resources when they fit, then updates its containers' cgroups.
 
-Order, as upstream's `doPodResizeAction`: the pod's own group is as wide as the old and the new containers need while
-they are changed, and only then as narrow as the new ones. What was granted is kept in the pod's folder (upstream: a
-checkpoint), with what running containers had then: a container without a note was started with what is granted now.
+As in upstream's `doPodResizeAction`, the pod's cgroup stays wide enough for both the old and the new containers
+during the change, and is narrowed only afterwards. The allocation is checkpointed in the pod's directory, with the
+actual resources of the containers then running. A container without an entry was started with the current allocation.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ RETRY_S = 10.0
 ERROR = "Error"
 
 Judge = Callable[[JsonObject, JsonObject], tuple[str, str] | None]
-"""(pod as it asks, pod as it was granted): (Deferred or Infeasible, message), or None when there is room."""
+"""Takes the pod as requested and as allocated. Returns (Deferred or Infeasible, message), or None if it fits."""
 
 
 @dataclass(frozen=True)
 class Note:
-    """What a condition of the resize says."""
+    """The content of a resize condition."""
 
     reason: str
     message: str
@@ -47,21 +47,21 @@ class Note:
 
 class Resizer:
     def __init__(self, context: PodContext, pod: JsonObject, *, accepted: bool) -> None:
-        """`accepted`: the node took the pod before, perhaps by a former agent."""
+        """Create the resizer. `accepted` says that the pod was already admitted, perhaps by a previous kubelet."""
         self._context = context
         self._uid = meta.uid(pod)
         self._allocated: dict[str, JsonObject] | None = None
-        """What the node granted, by container name; None until it takes the pod."""
+        """The allocated resources by container name; None until the pod is admitted."""
         self._actual: dict[str, JsonObject] = {}
-        """By container id, of those that were started before the last change of what is granted."""
+        """The actual resources, by ID, of containers started before the last change of allocation."""
         self._seen: tuple[JsonObject, JsonObject] | None = None
-        """The pod as it asks, and as it was granted: made once for each of its versions, as all ask for it."""
+        """The pod as requested and as allocated, cached per version because it is read so often."""
         self._limits: tuple[JsonObject, PodLimits] | None = None
-        """A granted spec and the limits that follow from it: each pass asks twice."""
+        """An allocated spec and its pod limits, cached because each sync needs them twice."""
         self.pending: Note | None = None
-        """Why the node does not grant what the pod asks for by now."""
+        """Why the requested resize has not been allocated."""
         self.progress: Note | None = None
-        """What was granted, and containers do not all have yet. Another resize may be `pending` meanwhile."""
+        """The resize that is allocated but not yet applied to all containers. Another may be `pending` meanwhile."""
         if accepted:
             self._load(pod)
 
@@ -72,11 +72,11 @@ class Resizer:
         self._actual = dict(actual) if isinstance(actual, dict) else {}
 
     def _keep(self) -> None:
-        """Raises OSError."""
+        """Write the checkpoint. Raises OSError on failure."""
         self._context.files.keep_allocation(self._uid, {"allocated": self._allocated, "actual": self._actual})
 
     def allocated_pod(self, pod: JsonObject) -> JsonObject:
-        """The pod as it runs here."""
+        """Return the pod with its allocated resources."""
         if self._allocated is None:
             return pod
         if self._seen is None or self._seen[0] is not pod:
@@ -84,7 +84,7 @@ class Resizer:
         return self._seen[1]
 
     def admitted(self, pod: JsonObject) -> None:
-        """The node takes the pod with what it asks for. Raises OSError."""
+        """Allocate the resources of a newly admitted pod. Raises OSError if the checkpoint cannot be written."""
         self._grant(pod, allocation.allocation_of(pod))
         self._keep()
 
@@ -93,10 +93,10 @@ class Resizer:
         self._seen = None
         self.allocated_pod(pod)
 
-    # Granting
+    # Allocation
 
     def consider(self, pod: JsonObject, seen: PodState, judge: Judge) -> bool:
-        """Grant what the pod asks for if there is room; whether something new was granted. Raises OSError."""
+        """Allocate a requested resize if it fits, and return whether one was allocated. May raise OSError."""
         wanted, before = allocation.allocation_of(pod), self._allocated
         if before is None or before == wanted:
             self.pending = None
@@ -106,7 +106,7 @@ class Resizer:
             item.id: self._actual.get(item.id, before[item.name]) for item in running.values() if item.name in before
         }
         if all(allocation.same(wanted[name], before.get(name, {})) for name in wanted):
-            # The same amounts in other units: what has them has them in these.
+            # Only the units changed, so respell the actual resources that match.
             self._actual = {
                 key: next((held for held in wanted.values() if allocation.same(held, has)), has)
                 for key, has in actual.items()
@@ -139,10 +139,10 @@ class Resizer:
             log.info("resize waits", pod=meta.key(pod), reason=note.reason, why=note.message)
         self.pending = note
 
-    # Carrying out
+    # Actuation
 
     def actual(self, pod: JsonObject, seen: PodState) -> dict[str, JsonObject]:
-        """What each running container has, by its id."""
+        """Return the actual resources of each running container by ID."""
         current = {
             item["name"]: item.get("resources") or {} for item in allocation.resizable(self.allocated_pod(pod))
         }
@@ -153,7 +153,7 @@ class Resizer:
         }
 
     def limits(self, pod: JsonObject, seen: PodState) -> PodLimits:
-        """Of the pod's own group while its containers are not all as they were granted."""
+        """Return the pod's cgroup limits, wide enough for both actual and allocated resources during a resize."""
         if not self._actual:
             return self._granted_limits(pod)
         has = self.actual(pod, seen)
@@ -168,7 +168,7 @@ class Resizer:
         return self._limits[1]
 
     def must_restart(self, pod: JsonObject, seen: PodState) -> dict[str, str]:
-        """Ids of running containers that only a new start gives what they were granted, and what is said then."""
+        """Return the IDs of running containers that must restart to be resized, each with its event message."""
         if not self._actual:
             return {}
         has, found = self.actual(pod, seen), {}
@@ -179,13 +179,13 @@ class Resizer:
         return found
 
     def is_over(self, pod: JsonObject, seen: PodState) -> bool:
-        """Nothing is left but to say so, and to narrow the pod's own group."""
+        """Return whether a resize only remains to be reported and the pod's cgroup narrowed."""
         return self.progress is not None and not self._due(self.allocated_pod(pod), seen, self.actual(pod, seen))
 
     async def carry_out(self, pod: JsonObject, seen: PodState) -> float | None:
-        """Set running containers' groups; seconds until it is to be tried again, None when nothing is left to do."""
+        """Apply the allocation to running containers. Return the seconds until a retry, or None if none is needed."""
         if not self._actual and self.progress is None:
-            return None  # all have what was granted, as nearly always
+            return None  # The usual case: no resize is in progress.
         has, restarting = self.actual(pod, seen), self.must_restart(pod, seen)
         granted = self.allocated_pod(pod)
         due = self._due(granted, seen, has)
@@ -213,7 +213,7 @@ class Resizer:
     def _due(
         self, granted: JsonObject, seen: PodState, has: Mapping[str, JsonObject]
     ) -> list[tuple[JsonObject, ContainerStatus]]:
-        """Containers to be changed: those first that give something back."""
+        """Return the containers to update, starting with those whose memory limit shrinks."""
         found = []
         for container in allocation.resizable(granted):
             status = seen.latest(container["name"])
@@ -223,7 +223,7 @@ class Resizer:
         return sorted(found, key=lambda pair: not allocation.shrinks_memory(pair[0]["resources"], has[pair[1].id]))
 
     async def _update(self, granted: JsonObject, container: JsonObject, status: ContainerStatus) -> None:
-        """Raises RuntimeFailure, OSError."""
+        """Update a container's resources and checkpoint them. Raises RuntimeFailure or OSError on failure."""
         resources = container_resources(granted, container, self._context.settings.memory_bytes)
         resources = self._context.assignments.resources(self._uid, container["name"], resources)
         await self._context.runtime.update_container(status.id, resources)
@@ -238,10 +238,10 @@ class Resizer:
         has: Mapping[str, JsonObject],
         present: PodLimits | None,
     ) -> None:
-        """A limit below what is used now would kill: that is refused and tried again.
+        """Raise MemoryInUse if a new memory limit is below current usage, since applying it would cause an OOM kill.
 
-        `due` are changed as they run; `present` are the pod's limits now, None when containers start anew before they
-        change. Raises MemoryInUse, OSError.
+        `due` are the containers to resize while running. `present` is the pod's current limits, or None if containers
+        restart before those change. Raises OSError if usage cannot be read.
         """
         qos, problems = qos_class(granted), []
         after = pod_limits(granted).memory_limit_bytes
@@ -270,7 +270,7 @@ class Resizer:
         log.warning("resize failed, is tried again", pod=meta.key(pod), error=message)
         self.progress = note
 
-    # Telling
+    # Reporting
 
     def conditions(self) -> list[JsonObject]:
         now_s = self._context.host.clock.now()
@@ -279,4 +279,4 @@ class Resizer:
 
 
 class MemoryInUse(Exception):
-    """More memory is used than a new limit would allow."""
+    """Current memory usage exceeds a new limit."""

@@ -1,1 +1,1 @@
-"""Static pods: those that a node runs of its own accord, by files or a URL, and their mirrors in the API."""
+"""Static pods, which a node runs from manifest files or a URL, and their mirror pods in the API."""

@@ -1,6 +1,6 @@
-"""Holds what somebody wrote against the types of the API, as no API server does that for a static pod; pure.
+"""Type-checks a static pod's manifest against the API schema, since no API server does. It does no I/O.
 
-Go's decoding is the model: null is absence, a field that the API lacks is dropped, a wrong type is an error.
+It follows Go's decoding: null means absent, unknown fields are dropped, and a wrong type is an error.
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ _BITS: Final = {Form.INT32: 31, Form.INT_OR_STRING: 31, Form.INT64: 63}
 
 
 def typed(found: Findings, message: str, given: JsonObject, path: Path = ()) -> JsonObject:
-    """A copy of `given` as the API holds a `message` such as `core.Pod`.
+    """Return a copy of `given` normalized to the API type `message`, such as `core.Pod`.
 
-    Wrong types become mistakes in `found`, unknown fields notes; both are left out.
+    Wrong types are recorded in `found` as mistakes and unknown fields as notes. Both are omitted from the copy.
     """
     fields = {item.name: item for item in messages.json_fields(messages.message(message))}
     result: JsonObject = {}

@@ -1,6 +1,6 @@
-"""From the text of a manifest to the pods that a node is to run; pure (upstream pkg/kubelet/config/common.go).
+"""Parses and validates static pod manifests, without I/O (upstream pkg/kubelet/config/common.go).
 
-It needs YAML and the rules of all kinds, so it is loaded only when a node has a manifest.
+It needs YAML and the validation rules of all kinds, so it is imported only when a node has a manifest.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from argosy.objects.types import JsonObject
 HASH: Final = "kubernetes.io/config.hash"
 UID_CHARS: Final = 32
 _UID: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9.-]{0,63}")
-"""It names folders and control groups."""
+"""The valid UIDs, restricted because a UID becomes part of directory and cgroup names."""
 _STAYS: Final = {"operator": "Exists", "effect": "NoExecute"}
 
 
 def read(data: bytes, origin: str, source: str, node: str) -> tuple[list[JsonObject], list[str]]:
-    """(pods, what is odd about them). `origin` is the file or URL, `source` is `file` or `http`.
+    """Return the manifest's pods and warnings. `origin` is the file or URL, and `source` is `file` or `http`.
 
-    Raises Mistake, which names origin and field: then none of its pods can be trusted to be whole.
+    Raises Mistake, naming the origin and field, on any error, because none of the pods can then be trusted.
     """
     pods, notes = [], []
     for document in documents(origin, decoded(origin, data)):
@@ -48,7 +48,7 @@ def read(data: bytes, origin: str, source: str, node: str) -> tuple[list[JsonObj
 
 
 def _items(found: Findings, data: Any) -> Iterator[tuple[Path, JsonObject]]:
-    """The pods of a document, which is one or a list of them."""
+    """Yield the pods of a document, which is a Pod or a list of them."""
     kind = data.get("kind") if isinstance(data, dict) else None
     listed: list[tuple[Path, Any]] = [((), data)]
     if kind in ("PodList", "List") and isinstance(data.get("items") or [], list):
@@ -65,7 +65,7 @@ def _items(found: Findings, data: Any) -> Iterator[tuple[Path, JsonObject]]:
 
 
 def _as_written(found: Findings, path: Path, item: JsonObject) -> JsonObject:
-    """Without what an API server adds, should the file be a copy of what `kubectl get` printed."""
+    """Return the pod without server-set fields, in case the file was copied from `kubectl get`."""
     given = typed(found, "core.Pod", {**item, "status": None}, path)
     written = meta.metadata(given)
     if not written.get("name") and not found.mistakes:
@@ -76,7 +76,10 @@ def _as_written(found: Findings, path: Path, item: JsonObject) -> JsonObject:
 
 
 def _place(pod: JsonObject, origin: str, source: str, node: str) -> None:
-    """Make it this node's. The uid is of what was written, so other defaults in a later release restart nothing."""
+    """Bind the pod to this node.
+
+    The UID is hashed before defaulting, so new defaults in a release restart nothing.
+    """
     metadata, spec = pod["metadata"], pod["spec"]
     digest = hashlib.sha256(json.dumps([pod, origin, node], sort_keys=True).encode()).hexdigest()
     uid = metadata.setdefault("uid", digest[:UID_CHARS])

@@ -1,6 +1,6 @@
-"""The status of a static pod: it is kept here, and written to the pod's mirror while there is one.
+"""Keeps a static pod's status locally and writes it to the mirror pod whenever there is one.
 
-The pod depends on nothing of this: its mirror may be missing, deleted or replaced at any time.
+The static pod does not depend on its mirror, which may be missing, deleted or replaced at any time.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from argosy.objects.types import JsonObject
 from argosy.tasks import background
 
 TELL_S = 2.0
-"""An API server that is away holds up the pod's end, and its successor, no longer."""
+"""The longest that an unavailable API server may delay the pod's termination, and so its successor."""
 
 
 class MirrorReporter(Reporter):
@@ -26,7 +26,7 @@ class MirrorReporter(Reporter):
         self._replaced_mirror = asyncio.Event()
 
     def show_in(self, mirror: JsonObject | None) -> None:
-        """The pod's mirror as the API has it now."""
+        """Set the current mirror pod, to which the status is written."""
         if mirror is not None and self._mirror is not None and meta.uid(mirror) == meta.uid(self._mirror.pod):
             self._mirror.observed(mirror)
             return
@@ -38,7 +38,7 @@ class MirrorReporter(Reporter):
 
     def _mark(self) -> None:
         if self._mirror is not None and self._wanted is not None:
-            # Admission may have given the mirror resources, and a pod's class cannot change.
+            # Admission may have added resources to the mirror, and a pod's QoS class is immutable.
             own = meta.status(self._mirror.pod).get("qosClass") or self._wanted.get("qosClass")
             self._mirror.report({**self._wanted, "qosClass": own})
 
@@ -62,5 +62,5 @@ class MirrorReporter(Reporter):
                     await self._mirror.written()
 
     async def delete(self) -> None:
-        """There is no object; its mirror goes as one that mirrors nothing."""
+        """Stop reporting. A static pod has no object to delete, and `Mirrors` removes its orphaned mirror."""
         self.stop_reporting()

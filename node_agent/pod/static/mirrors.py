@@ -1,6 +1,7 @@
-"""Keeps one mirror in the API for each static pod that runs here, and no others (upstream pkg/kubelet/pod).
+"""Keeps exactly one mirror pod in the API for each static pod that runs here (upstream pkg/kubelet/pod).
 
-A mirror only shows its pod, to people and to the scheduler, which counts its requests. Deleting it ends nothing.
+A mirror only makes its pod visible to users and to the scheduler, which counts its requests. Deleting it stops
+nothing.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ log = logs.get("node_agent.pod.static.mirrors")
 RETRY_MIN_S = 0.5
 RETRY_MAX_S = 30.0
 TOLD_AFTER_S = 4.0
-"""A mirror that was just made, and that the informer lacks, fails for a moment only."""
+"""The backoff at which a failed create is reported. Creates fail briefly while the informer lacks a new mirror."""
 
 
 class Mirrors:
@@ -35,15 +36,17 @@ class Mirrors:
         running: Callable[[], Mapping[str, MirrorReporter]],
         is_expected: Callable[[JsonObject], bool],
     ) -> None:
-        """`running` gives the static pods by namespace/name. `is_expected` says of a mirror whether its pod may yet
-        be taken over from a former agent."""
+        """Create the reconciler. `running` returns the static pods' reporters by namespace/name.
+
+        `is_expected` returns whether a mirror's pod may still be adopted from a previous kubelet.
+        """
         self._context = context
         self._informer = informer
         self._node = node
         self._running = running
         self._is_expected = is_expected
         self.known: dict[str, JsonObject] = {}
-        """By namespace/name."""
+        """The mirror pods by namespace/name."""
         self._wake = asyncio.Event()
         self._pause_s = RETRY_MIN_S
         informer.add_handler(added=self._changed, updated=lambda _old, new: self._changed(new), deleted=self._gone)
@@ -66,7 +69,7 @@ class Mirrors:
         self.look_now()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Reconcile the mirror pods until cancelled."""
         await self._informer.wait_synced()
         while True:
             self._wake.clear()
@@ -77,7 +80,7 @@ class Mirrors:
                     await self._wake.wait()
 
     async def _reconcile(self, key: str) -> bool:
-        """False: it is to be tried again."""
+        """Reconcile one mirror pod. Return False if it must be retried."""
         mirror, reporter, pods = self.known.get(key), self._running().get(key), self._context.pods
         node = self._node()
         is_right = mirror is not None and reporter is not None and _shows(mirror, reporter.local)
@@ -104,7 +107,9 @@ class Mirrors:
 
 
 def _shows(mirror: JsonObject, pod: JsonObject) -> bool:
-    """A mirror that is over cannot show a pod that runs: such phases are final."""
+    """Return whether the mirror represents the pod. A terminal mirror cannot show a running pod, as its phase is
+    final.
+    """
     phase = meta.status(mirror).get("phase")
     return (
         meta.annotations(mirror)[meta.MIRROR] == meta.uid(pod)
@@ -114,7 +119,7 @@ def _shows(mirror: JsonObject, pod: JsonObject) -> bool:
 
 
 def _mirror_of(pod: JsonObject, node: JsonObject) -> JsonObject:
-    """Owned by its Node, as NodeRestriction demands."""
+    """Build the pod's mirror, owned by the Node as NodeRestriction requires."""
     owner = {"apiVersion": "v1", "kind": "Node", "name": meta.name(node), "uid": meta.uid(node), "controller": True}
     metadata = {
         "name": meta.name(pod),

@@ -1,6 +1,6 @@
-"""Where a node's static pods come from: a folder or a file, and a URL (upstream pkg/kubelet/config).
+"""The sources of static pods: a directory or file, and a URL (upstream pkg/kubelet/config).
 
-What cannot be read, or is wrong, changes nothing: the pods that it had before go on, and a complaint says why.
+An unreadable or invalid manifest changes nothing: its previous pods keep running, and the error is reported.
 """
 
 from __future__ import annotations
@@ -26,38 +26,38 @@ log = logs.get("node_agent.pod.static.sources")
 CONTENTS: Final = 0x2 | 0x4
 """IN_MODIFY and IN_ATTRIB."""
 SETTLE_S: Final = 0.3
-"""Files are read when they have not changed for so long: an editor saves in several steps."""
+"""Files are read only once they have been unchanged for this long, because editors save in several steps."""
 SETTLE_TRIES: Final = 30
 HTTP_TIMEOUT_S: Final = 10.0
 _LEFTOVER: Final = re.compile(
     r"#.*#|.*(~|\.(bak|backup|orig|old|rej|save|swp|swo|tmp|part|dpkg-\w+|ucf-\w+|rpmnew|rpmsave))", re.IGNORECASE
 )
-"""Of editors and package managers. Upstream runs them, and so the old version of a pod in place of the new."""
+"""Backup files of editors and package managers. Upstream runs them, so an old pod can shadow the new one."""
 
 Signature = tuple[int, int, int]
 """A file's inode, size and time of change."""
 NO_FILE: Final = (0, 0, 0)
-"""Of a folder, a pipe, or a link that leads nowhere."""
+"""The signature of a directory, a pipe or a dangling symlink."""
 
 
 @dataclass(frozen=True)
 class Manifest:
-    """What one file or URL asks for."""
+    """The pods that one file or URL defines, and its errors."""
 
     origin: str
     pods: Sequence[JsonObject] = ()
     complaints: Sequence[str] = ()
     is_known: bool = True
-    """False: it was never read whole, so what a former agent started may be of it."""
+    """False if it was never read successfully, so pods started by a previous kubelet may belong to it."""
 
 
 class Source(Protocol):
     def follow(self) -> AsyncIterator[Sequence[Manifest]]:
-        """All that it has: at once, and whenever that may have changed."""
+        """Yield all of the source's manifests at once, and again whenever they may have changed."""
 
 
 def of_config(config: Config, http: HttpClient) -> list[Source]:
-    """Raises ValueError."""
+    """Return the configured sources. Raises ValueError if the URL flags are invalid."""
     found: list[Source] = []
     if config.pod_manifest_path:
         found.append(Files(config.pod_manifest_path, config.node_name, config.file_check_frequency))
@@ -67,7 +67,7 @@ def of_config(config: Config, http: HttpClient) -> list[Source]:
 
 
 def _renewed(before: Manifest, data: bytes, source: str, node: str) -> Manifest:
-    """In a thread, as loading the rules takes a while."""
+    """Parse a manifest, keeping its previous pods on error. Call it in a thread, because the imports are slow."""
     from argosy.config_file.documents import Mistake
     from argosy.node_agent.pod.static import manifest
 
@@ -75,7 +75,7 @@ def _renewed(before: Manifest, data: bytes, source: str, node: str) -> Manifest:
         return Manifest(before.origin, *manifest.read(data, before.origin, source, node))
     except Mistake as mistake:
         return _kept(before, str(mistake))
-    except Exception as error:  # one manifest must not end the others' pods
+    except Exception as error:  # One bad manifest must not stop the others' pods.
         log.exception("a manifest cannot be judged", origin=before.origin)
         return _kept(before, f"{before.origin}: {error!r}")
 
@@ -87,7 +87,7 @@ def _kept(before: Manifest, complaint: str) -> Manifest:
 
 class Files:
     def __init__(self, path: str, node: str, check_s: float) -> None:
-        """`check_s`: the kernel does not tell of what changes behind a link or a mount."""
+        """Watch `path`, and poll every `check_s`, because inotify misses changes behind a symlink or a mount."""
         self._path = os.path.normpath(path)
         self._node = node
         self._check_s = check_s
@@ -113,14 +113,14 @@ class Files:
                         await watch.wait()
 
     def _watched(self) -> str:
-        """The folder, or the nearest one above it."""
+        """Return the directory to watch: the path itself or its nearest existing ancestor."""
         path = os.path.abspath(self._path)
         while not os.path.isdir(path):
             path = os.path.dirname(path)
         return path
 
     async def _settled(self) -> dict[str, Signature]:
-        """Raises OSError."""
+        """Return the files' signatures once they stop changing. Raises OSError if the directory cannot be listed."""
         before, found = {path: signature for path, (signature, _) in self._read.items()}, self._look()
         for _ in range(SETTLE_TRIES):
             if found == before:
@@ -130,7 +130,7 @@ class Files:
         return found
 
     def _look(self) -> dict[str, Signature]:
-        """Raises OSError."""
+        """Return each file's signature. Raises OSError if the directory cannot be listed."""
         paths = [self._path]
         if os.path.isdir(self._path):
             paths = [os.path.join(self._path, name) for name in sorted(os.listdir(self._path)) if name[0] != "."]
@@ -160,14 +160,14 @@ class Files:
                 data = file.read(MAX_BODY_BYTES + 1)
         except OSError as error:
             return _kept(before, f"{path}: {error.strerror}")
-        if not data:  # most likely it is about to be written
+        if not data:  # It is probably about to be written.
             return _kept(before, f"{path}: is empty") if before.pods else Manifest(path)
         return _renewed(before, data, "file", self._node)
 
 
 class Url:
     def __init__(self, config: Config, http: HttpClient) -> None:
-        """Raises ValueError."""
+        """Create the source. Raises ValueError if the URL or a header is invalid."""
         headers = {}
         for text in config.manifest_url_header:
             name, colon, value = text.partition(":")
@@ -182,7 +182,7 @@ class Url:
         if parts.username:
             raise ValueError("--manifest-url: give the login by --manifest-url-header=Authorization:VALUE")
         self._origin = parts._replace(query="").geturl()
-        """For events, which many may read: a query may be a signature."""
+        """The URL shown in events. It omits the query, which may contain a signature."""
         self._request = Request("GET", config.manifest_url, headers)
         self._config = config
         self._http = http
@@ -201,7 +201,7 @@ class Url:
             await asyncio.sleep(self._config.http_check_frequency)
 
     async def _fetch(self) -> bytes:
-        """Raises HttpError."""
+        """Download the manifest. Raises HttpError unless the response is 200."""
         answer = await self._http.send(
             self._request, timeout_s=HTTP_TIMEOUT_S, tls=self._tls, max_body_bytes=MAX_BODY_BYTES + 1
         )

@@ -1,7 +1,7 @@
-"""Runs the pods that a node's manifests ask for, whether or not an API server answers.
+"""Runs the static pods from a node's manifests, whether or not an API server is reachable.
 
-Each gets a worker as any other pod. A changed manifest is another pod of the same name, which begins when the one
-before it has ended: they would want the same ports and files.
+Each gets a worker like any other pod. A changed manifest is a new pod with the same name. It starts only after the
+old one has terminated, since both would need the same ports and files.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ log = logs.get("node_agent.pod.static")
 
 SEEN: Final = "kubernetes.io/config.seen"
 API_WAIT_S: Final = 3.0
-"""So long an agent that starts waits to hear of mirrors, which have its pods' last status, and of the other pods."""
+"""How long a starting kubelet waits for its pod list, in which the mirrors hold the static pods' last status."""
 RETRY_S: Final = 1.0
 COMPLAINT_CHARS: Final = 1000
 
@@ -39,28 +39,28 @@ class StaticPods:
     def __init__(
         self, context: PodContext, manager: PodManager, informer: AnyInformer, registration: Registration
     ) -> None:
-        """`informer` is of this node's pods."""
+        """Create the static pod manager. `informer` watches this node's pods."""
         self._context = context
         self._manager = manager
         self._registration = registration
         self._manifests: list[Sequence[Manifest] | None] = []
-        """By source; None until it has answered."""
+        """The manifests of each source; None until the source has reported."""
         self._wanted: dict[str, JsonObject] = {}
-        """By namespace/name."""
+        """The desired pods by namespace/name."""
         self._begun: dict[str, tuple[JsonObject, PodWorker]] = {}
-        """The same of those that have a worker, each as its manifest had it."""
+        """The pods that have a worker, by namespace/name, each as its manifest defined it."""
         self._found: list[Sandbox] = []
-        """What former agents started, until it is taken over or ended."""
+        """The sandboxes started by previous kubelets that have not yet been adopted or stopped."""
         self._told: list[str] = []
         self._wake = asyncio.Event()
         self._mirrors = Mirrors(context, informer, registration.node, self._reporters, self._is_expected)
         manager.leave_static_pods_to(self._wake.set)
 
     async def run(self, sources: Sequence[Source]) -> None:
-        """Until cancelled."""
+        """Run the static pods from `sources` until cancelled."""
         try:
             await self._run(sources)
-        except Exception:  # the node's other pods go on
+        except Exception:  # Keep the node's other pods running.
             log.exception("static pods are not looked after any more")
 
     async def _run(self, sources: Sequence[Source]) -> None:
@@ -93,7 +93,7 @@ class StaticPods:
         async for manifests in source.follow():
             self._manifests[at] = manifests
             self._wanted, complaints = _chosen([item for each in self._manifests for item in each or ()])
-            # A file's name may be any bytes.
+            # A file name may contain arbitrary bytes.
             complaints = [text.encode(errors="replace").decode()[:COMPLAINT_CHARS] for text in complaints]
             for complaint in complaints:
                 if complaint not in self._told:
@@ -116,7 +116,7 @@ class StaticPods:
                 self._begin(pod)
 
     def _end_former(self) -> None:
-        """Those whose manifests went or changed while no agent ran."""
+        """Stop the pods whose manifests were removed or changed while no kubelet was running."""
         for sandbox in list(self._found):
             wanted = self._wanted.get(f"{sandbox.namespace}/{sandbox.name}")
             if meta.uid(wanted) != sandbox.uid if wanted is not None else self._knows_all():
@@ -124,7 +124,8 @@ class StaticPods:
                 self._manager.end_orphan(sandbox)
 
     def _is_free(self, pod: JsonObject) -> bool:
-        """Nothing has its uid, and nothing that is about to end has its name or its ports."""
+        """Return whether the pod can start: no worker has its UID, and no terminating pod has its name or host
+        ports."""
         workers = self._manager.workers
         ending = [
             worker.pod
@@ -143,7 +144,7 @@ class StaticPods:
         mirror, status = self._mirrors.known.get(key, {}), meta.status(pod)
         if own:
             told = meta.status(mirror) if meta.annotations(mirror).get(meta.MIRROR) == uid else {}
-            first = rfc3339(min(sandbox.created_at or now_s for sandbox in own))  # containerd may have no time
+            first = rfc3339(min(sandbox.created_at or now_s for sandbox in own))  # containerd may report no time.
             status = {**status, "startTime": first, **told, "qosClass": status["qosClass"]}
         annotations = {**meta.annotations(pod), SEEN: rfc3339(now_s)}
         log.info("static pod begins", pod=key, uid=uid)
@@ -161,7 +162,7 @@ class StaticPods:
 
 
 def _chosen(manifests: Sequence[Manifest]) -> tuple[dict[str, JsonObject], list[str]]:
-    """(pods by namespace/name, complaints). Of two with one name or uid the first counts."""
+    """Return the pods by namespace/name, and the errors. If two share a name or UID, the first wins."""
     pods: dict[str, JsonObject] = {}
     origins: dict[str, str] = {}
     complaints: list[str] = []

@@ -1,1 +1,1 @@
-"""What the API server is told of a pod: its status, made, compared and written."""
+"""Pod status: computing it, diffing it and writing it to the API server."""

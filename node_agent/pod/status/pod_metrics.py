@@ -1,4 +1,4 @@
-"""What the agent's metrics learn from one pod's statuses: how its containers end, and how long it took to start.
+"""Derives container termination counts and pod startup latency from one pod's status changes.
 
 Upstream: pkg/kubelet/status (`updateStatusInternal`), pkg/kubelet/util/pod_startup_latency_tracker.go.
 """
@@ -21,21 +21,21 @@ _TYPES: Final = {
     "ephemeralContainerStatuses": "ephemeral_container",
 }
 _STATELESS: Final = frozenset(("name", "secret", "configMap", "downwardAPI", "emptyDir", "projected"))
-"""Fields of volumes that the node has at hand."""
+"""The fields of volumes that need no external storage."""
 _AT_ONCE_S: Final = 5.0
-"""A pod that was bound later than this after it was made has waited for a node, or at a gate."""
+"""A pod bound later than this after its creation has waited for a node or a gate, and is not measured."""
 
 
 class PodMetrics:
     def __init__(self, context: PodContext, *, is_new: bool) -> None:
         self._context = context
         self._new_since_s = context.host.clock.monotonic() if is_new else None
-        """When the pod was first seen, until it runs."""
+        """When the pod was first seen; None once it is running."""
         self._is_starting = is_new
-        """Not all of its containers have run yet."""
+        """Whether the pod has yet to have all of its containers running."""
 
     def observe(self, before: JsonObject, after: JsonObject, seen: PodState) -> None:
-        """The pod with its last status and with its new one."""
+        """Update the metrics, given the pod with its previous status and with its new one."""
         metrics, known = self._context.metrics, {run for run, _ in _ends(before)}
         for run, labels in dict(_ends(after)).items():
             if run not in known:
@@ -64,8 +64,10 @@ class PodMetrics:
 
 
 def _ends(pod: JsonObject) -> Iterator[tuple[tuple[str, str], tuple[str, str, str]]]:
-    """(name and id, labels) of the runs that a status says have ended. One that starts again at once is never shown
-    as terminated, only as the last state."""
+    """Yield ((name, ID), metric labels) for each terminated container instance in the pod's status.
+
+    `lastState` is included, because a container that restarts at once is never shown as terminated.
+    """
     for field, type_ in _TYPES.items():
         for status in meta.status(pod).get(field) or ():
             for state in ("lastState", "state"):

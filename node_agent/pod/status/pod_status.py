@@ -1,8 +1,8 @@
-"""A pod's status from what the runtime shows: container statuses, phase and conditions; pure.
+"""Pure functions that compute a pod's container statuses, phase and conditions from the runtime's state.
 
-Upstream's rules (pkg/kubelet: kubelet_pods.go `convertToAPIContainerStatuses`, `getPhase`; status/generate.go).
-Absent values are left out, never null, so that what was written compares equal to what comes back. The worker
-calls it after every pass; `status_patch.py` turns the difference into what is written.
+The rules follow upstream (pkg/kubelet: kubelet_pods.go `convertToAPIContainerStatuses`, `getPhase`;
+status/generate.go). Absent values are omitted, never null, so that a written status equals the one read back. The
+worker calls this after every sync, and `status_patch.py` turns the difference into a patch.
 """
 
 from __future__ import annotations
@@ -49,47 +49,48 @@ class Waiting:
 
 @dataclass(frozen=True)
 class Failure:
-    """Why the node itself ends a pod."""
+    """The reason why the kubelet itself fails a pod."""
 
     reason: str
     message: str
     disruption: str = ""
-    """The message of its DisruptionTarget condition; none where the fault is the pod's own, for Jobs to count it."""
+    """The DisruptionTarget condition's message. Empty if the pod itself is at fault, so that Jobs count the failure.
+    """
 
 
 @dataclass(frozen=True)
 class Inputs:
-    """All that a status is made from, beside the pod."""
+    """Everything besides the pod that its status is computed from."""
 
     seen: PodState
     now: float
     host_ips: Sequence[str]
     runtime_name: str = "containerd"
     waiting: Mapping[str, Waiting] = field(default_factory=dict)
-    """By container name."""
+    """The waiting reasons by container name."""
     ready: Mapping[str, bool] = field(default_factory=dict)
     """Readiness by container id; absent: not ready."""
     started: Mapping[str, bool] = field(default_factory=dict)
     messages: Mapping[str, str] = field(default_factory=dict)
     """Termination messages by container id."""
     failure: Failure | None = None
-    """With one the phase is Failed."""
+    """If set, the phase is Failed."""
     blocked: tuple[str, str] | None = None
-    """(reason, message) why not even the sandbox can be made."""
+    """The (reason, message) if the sandbox cannot be created."""
     allocated: Mapping[str, JsonObject] = field(default_factory=dict)
-    """Resources that containers were granted, by name; those of the others are what they ask for."""
+    """Allocated resources by container name. Containers not listed have what they request."""
     actual: Mapping[str, JsonObject] = field(default_factory=dict)
-    """Resources of running containers, by id."""
+    """The actual resources of running containers, by ID."""
     resize: Sequence[JsonObject] = ()
-    """Conditions of a resize that waits or is under way; none: those that stand are over."""
+    """The conditions of a pending or in-progress resize. If empty, existing resize conditions are removed."""
     devices: Mapping[str, list[JsonObject]] = field(default_factory=dict)
     """The health of plug-ins' devices, by container name."""
     terminal: bool = False
-    """The pod has ended for good: its phase is Succeeded or Failed."""
+    """Whether the pod has terminated permanently, so that its phase is Succeeded or Failed."""
     restarting: bool = False
-    """All its containers are being ended, to begin anew."""
+    """Whether its containers are being stopped for RestartAllContainers."""
     removed: Mapping[str, JsonObject] = field(default_factory=dict)
-    """How containers ended that were removed then, by name."""
+    """The terminated states of the containers removed for RestartAllContainers, by name."""
 
 
 def restart_count(container: ContainerStatus) -> int:
@@ -98,7 +99,7 @@ def restart_count(container: ContainerStatus) -> int:
 
 
 def container_statuses(pod: JsonObject, inputs: Inputs, field_name: str) -> list[JsonObject]:
-    """`field_name` is initContainers, containers or ephemeralContainers."""
+    """Return the statuses of the containers in `field_name`: initContainers, containers or ephemeralContainers."""
     spec = meta.spec(pod)
     init = field_name == "initContainers"
     old_field = f"{field_name[:-1]}Statuses"
@@ -155,7 +156,7 @@ def _container(
 
 
 def _mount(entry: JsonObject, history: Sequence[ContainerStatus]) -> JsonObject:
-    """Who asks for `recursiveReadOnly: IfPossible` learns here whether it was."""
+    """Return a mount's status, which shows whether `recursiveReadOnly: IfPossible` took effect."""
     result: JsonObject = {"name": entry["name"], "mountPath": entry["mountPath"]}
     if entry.get("readOnly"):
         is_so = asks_recursive(entry) and bool(history) and RECURSIVE_ANNOTATION in history[0].annotations
@@ -176,7 +177,7 @@ def _from_history(
     result["image"] = latest.image or container.get("image", "")
     result["imageID"] = latest.image_ref
     result["restartCount"] = restart_count(latest)
-    if latest.user is not None and max(*latest.user[:2], *latest.user[2]) <= MAX_ID:  # else no status would be taken
+    if latest.user is not None and max(*latest.user[:2], *latest.user[2]) <= MAX_ID:  # The API rejects larger IDs.
         uid, gid, groups = latest.user
         result["user"] = {
             "linux": {"uid": uid, "gid": gid, **({"supplementalGroups": list(groups)} if groups else {})}
@@ -199,7 +200,7 @@ def _from_history(
 
 
 def _resources(result: JsonObject, container: JsonObject, latest: ContainerStatus, inputs: Inputs) -> None:
-    """What was granted, and what is in force (upstream `convertContainerStatusResources`)."""
+    """Add the allocated and actual resources to `result` (upstream `convertContainerStatusResources`)."""
     allocated = inputs.allocated.get(latest.name, container.get("resources") or {})
     if allocated.get("requests"):
         result["allocatedResources"] = allocated["requests"]
@@ -209,7 +210,7 @@ def _resources(result: JsonObject, container: JsonObject, latest: ContainerStatu
 
 
 def _from_memory(result: JsonObject, old: JsonObject, inputs: Inputs) -> None:
-    """The runtime has no trace of a container that was there: what the API server last heard, or lost."""
+    """Fill in a container that the runtime no longer knows from its last status. A running one becomes lost."""
     result["containerID"] = old["containerID"]
     result["image"], result["imageID"] = old.get("image", ""), old.get("imageID", "")
     result["lastState"] = old.get("lastState") or {}
@@ -230,7 +231,7 @@ def _from_memory(result: JsonObject, old: JsonObject, inputs: Inputs) -> None:
 
 
 def ready_as_told(pod: JsonObject) -> dict[str, bool]:
-    """Readiness by container id, of the containers that run by the pod's status."""
+    """Return the readiness, by ID, of the containers that the pod's status shows as running."""
     status = meta.status(pod)
     return {
         str(item.get("containerID", "")).rpartition("//")[2]: bool(item.get("ready"))
@@ -241,7 +242,7 @@ def ready_as_told(pod: JsonObject) -> dict[str, bool]:
 
 
 def ends_as_told(pod: JsonObject) -> dict[str, JsonObject]:
-    """How its containers have ended by the pod's status, by name."""
+    """Return the terminated states in the pod's status, by container name."""
     status = meta.status(pod)
     return {
         item["name"]: item["state"]["terminated"]
@@ -274,7 +275,7 @@ def exit_state(container: ContainerStatus, inputs: Inputs) -> JsonObject:
 
 
 def _starts_again(pod: JsonObject, inits: Sequence[JsonObject], mains: Sequence[JsonObject]) -> bool:
-    """Whether any of a pod's containers, which have all ended, will run once more."""
+    """Return whether any container will restart in a pod whose containers have all stopped."""
     containers = {container["name"]: container for container in all_containers(pod)}
     for status in inits:
         ended = status["state"].get("terminated") or {"exitCode": 0}
@@ -292,9 +293,9 @@ def _starts_again(pod: JsonObject, inits: Sequence[JsonObject], mains: Sequence[
 
 
 def _give_up(pod: JsonObject, inits: Sequence[JsonObject], mains: Sequence[JsonObject]) -> None:
-    """Of a pod that is over, no container waits any more: what never ran has failed (upstream `TerminatePod`).
+    """Mark the unfinished containers of a terminal pod as failed (upstream `TerminatePod`).
 
-    Containers whose turn had not come stay as they are.
+    Containers whose turn to start had not come are left unchanged.
     """
     begun = [index for index, status in enumerate(inits) if _has_begun(status)]
     lost = list(inits[: begun[-1] + 1 if begun else 1])
@@ -311,7 +312,7 @@ def _has_begun(status: JsonObject) -> bool:
 
 
 def _has_started(pod: JsonObject, status: JsonObject) -> bool:
-    """Whether an init container let the next one begin."""
+    """Return whether an init container has progressed far enough for the next one to start."""
     container = next(item for item in meta.spec(pod)["initContainers"] if item["name"] == status["name"])
     if is_sidecar(container):
         return bool(status["started"])
@@ -326,7 +327,7 @@ def phase(
     terminal: bool,
     initialized: bool = False,
 ) -> str:
-    """`initialized`: in its present sandbox; from then on a sidecar that starts again holds nothing up."""
+    """Return the pod's phase. Once its sandbox is `initialized`, a restarting sidecar no longer makes it Pending."""
     spec = meta.spec(pod)
     by_name = {status["name"]: status for status in inits}
     pending_init = pending_sidecars = failed_init = unknown = running = waiting = stopped = succeeded = 0
@@ -416,7 +417,7 @@ def _containers_ready(
 
 
 def _ready(pod: JsonObject, containers: JsonObject) -> JsonObject:
-    """Containers ready, and every readiness gate."""
+    """Return the Ready condition, which requires ContainersReady and every readiness gate."""
     if containers["status"] != "True":
         return containers
     messages: list[str] = []
@@ -433,7 +434,10 @@ def _ready(pod: JsonObject, containers: JsonObject) -> JsonObject:
 
 
 def pod_status(pod: JsonObject, inputs: Inputs) -> JsonObject:
-    """The whole status. `pod` carries the last status known, for transition times and for what others wrote."""
+    """Return the whole status.
+
+    `pod` carries the last known one, for transition times and fields that others wrote.
+    """
     old = meta.status(pod)
     inits = container_statuses(pod, inputs, "initContainers")
     mains = container_statuses(pod, inputs, "containers")
@@ -515,7 +519,7 @@ def _conditions(
 
 
 def rejected_status(pod: JsonObject, reason: str, message: str, now: float) -> JsonObject:
-    """A pod that this node does not take."""
+    """Return the status of a pod that failed admission."""
     old = meta.status(pod)
     result: JsonObject = {
         "phase": "Failed",

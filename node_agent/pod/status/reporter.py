@@ -1,7 +1,7 @@
-"""Writes one pod's status, and deletes its object at the end; level-triggered, the newest status wins.
+"""Writes one pod's status and finally deletes its object. It is level-triggered: the newest status wins.
 
-A task of its own per pod, so that an API server that is away holds up no container. While the client has a rush of
-writes, the status of a pod that is still starting gives way to them: it is likely to be outdated before it arrives.
+Each pod has its own task, so an unavailable API server blocks no container. During a burst of writes, the status of a
+starting pod yields to them, since it would probably be outdated on arrival.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ log = logs.get("node_agent.pod.status.reporter")
 RETRY_MIN_S = 0.2
 RETRY_MAX_S = 10.0
 REPEAT_S = 30.0
-"""The same status is not written again sooner, should the server keep it in another form."""
+"""The minimum interval before rewriting the same status, in case the server stores it in a different form."""
 GIVE_WAY_S = 3.0
 
 
 def is_newer(new: JsonObject, old: JsonObject) -> bool:
-    """Whether `new` is the later version of the same object; versions are numbers that grow."""
+    """Return whether `new` is a later version than `old`, comparing resource versions as numbers."""
     left, right = meta.resource_version(new), meta.resource_version(old)
     return left.isdigit() and right.isdigit() and int(left) > int(right)
 
@@ -38,20 +38,20 @@ class Reporter:
         self.pod = pod
         """The newest object known."""
         self.gone = False
-        """The object no longer exists, or another one has its name."""
+        """Whether the object was deleted or replaced by another of the same name."""
         self._wanted: JsonObject | None = None
         self._local: tuple[JsonObject, JsonObject] | None = None
-        """`pod`, and `local` as it was made of that: all ask for it."""
+        """The cached value of `local`, which is read often, with the `pod` that it was built from."""
         self._written: JsonObject | None = None
         self._written_at = 0.0
         self._dirty = asyncio.Event()
         self._go = asyncio.Event()
-        """Ends the giving way."""
+        """Set to stop yielding to other writes."""
         self._clean = asyncio.Event()
         self._clean.set()
 
     def observed(self, pod: JsonObject) -> None:
-        """A watch event; an older one than what a write gave back is passed over."""
+        """Accept a pod from a watch event, unless it is older than the one that a write returned."""
         if pod is not self.pod and not is_newer(self.pod, pod):
             self.pod = pod
             if self._wanted is not None:
@@ -71,12 +71,12 @@ class Reporter:
         self._mark()
 
     def stop_reporting(self) -> None:
-        """The object is not ours to write any more."""
+        """Stop writing, because the object is gone or no longer ours."""
         self.gone = True
         self._clean.set()
 
     async def written(self) -> None:
-        """Until the last status is at the API server, or the object is gone."""
+        """Wait until the latest status has been written or the object is gone."""
         await self._clean.wait()
 
     def _mark(self) -> None:
@@ -99,7 +99,7 @@ class Reporter:
         return status_patch(self.pod, self._wanted)
 
     async def run(self) -> None:
-        """Write until cancelled."""
+        """Write status changes until cancelled."""
         while True:
             await self._dirty.wait()
             if self._can_wait():
@@ -140,9 +140,9 @@ class Reporter:
             return
 
     async def _replaced(self) -> bool:
-        """Whether another pod has taken the name, whose uid a patch cannot change.
+        """Return whether the pod was replaced by another of the same name, which makes our patch's UID fail.
 
-        It may be on another node, whose pods this one cannot get, only leave out of a list.
+        This uses a list, because the replacement may be on another node, whose pods this one may not get.
         """
         fields = f"metadata.name={meta.name(self.pod)},spec.nodeName={meta.spec(self.pod).get('nodeName')}"
         try:
@@ -152,7 +152,7 @@ class Reporter:
         return all(meta.uid(pod) != meta.uid(self.pod) for pod in found.items)
 
     async def delete(self) -> None:
-        """Remove the object for good; returns when the server took it or it is gone."""
+        """Delete the object with no grace period, retrying until the server accepts or the object is gone."""
         pause_s = RETRY_MIN_S
         while not self.gone:
             try:

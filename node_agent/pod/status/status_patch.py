@@ -1,6 +1,6 @@
-"""The strategic merge patch that turns one pod status into another; pure.
+"""Pure functions that build the strategic merge patch from one pod status to another.
 
-A patch and not an update, because the scheduler and readiness gates write conditions of the same pod.
+The kubelet patches rather than updates, because the scheduler and readiness gates write conditions on the same pod.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling.resources import RESIZE_IN_PROGRESS, RESIZE_PENDING
 
 _MERGED_LISTS = ("podIPs", "hostIPs")
-"""Lists that strategic merge would only add to."""
+"""Lists that must be replaced explicitly, because a strategic merge would only add to them."""
 AGENT_FIELDS = (
     "phase", "qosClass", "startTime", "hostIP", "hostIPs", "podIP", "podIPs", "reason", "message",
     "initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses", "observedGeneration",
@@ -19,11 +19,11 @@ EVERY_PODS_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "C
 AGENT_CONDITIONS = (*EVERY_PODS_CONDITIONS, "DisruptionTarget", "AllContainersRestarting")
 
 RESIZE_CONDITIONS = (RESIZE_PENDING, RESIZE_IN_PROGRESS)
-"""The agent's too, and gone when they are over."""
+"""Conditions that the kubelet also owns, and removes when the resize is over."""
 
 
 def status_patch(pod: JsonObject, new: JsonObject) -> JsonObject | None:
-    """What changes `pod.status` to `new` in the fields that the agent owns; None when they agree."""
+    """Return the patch from `pod.status` to `new` for the kubelet's fields, or None if they are equal."""
     old = meta.status(pod)
     change: JsonObject = {}
     for field in AGENT_FIELDS:
@@ -52,7 +52,7 @@ def status_patch(pod: JsonObject, new: JsonObject) -> JsonObject | None:
 
 
 def with_status(pod: JsonObject, new: JsonObject) -> JsonObject:
-    """`pod` as it will be once the patch is written: conditions of others stay as they are in `pod`."""
+    """Return `pod` as it will be after the patch. Conditions owned by others are kept."""
     merged: JsonObject = {**meta.status(pod), **new}
     for field in AGENT_FIELDS:
         if field not in new:
@@ -71,7 +71,7 @@ def with_status(pod: JsonObject, new: JsonObject) -> JsonObject:
 
 
 def is_echo(old: JsonObject, new: JsonObject) -> bool:
-    """Whether two versions of a pod differ in nothing but what the agent tells of every pod."""
+    """Return whether two versions of a pod differ only in the status that the kubelet writes for every pod."""
     return _foreign(old) == _foreign(new)
 
 

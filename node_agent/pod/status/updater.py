@@ -1,4 +1,4 @@
-"""Makes one pod's status of what the runtime shows and of what only its worker knows, and hands it on."""
+"""Builds one pod's status from the runtime's state and its worker's, and passes it to the reporter."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ class StatusUpdater:
         self._messages: dict[str, str] = {}
         """Termination messages by container id."""
         self.waiting: dict[str, Waiting] = {}
-        """Why containers do not run, by name."""
+        """The waiting reasons by container name."""
         self.removed: dict[str, JsonObject] = {}
-        """How containers ended that were removed, for the pod to begin anew."""
+        """The terminated states of the containers removed for RestartAllContainers."""
         self.failure: Failure | None = None
         self.blocked: tuple[str, str] | None = None
-        """(reason, message) of the node's for the pod's not even having a sandbox."""
+        """The (reason, message) if something on the node keeps the pod from getting a sandbox."""
 
     def forget(self, container_id: str) -> None:
         self._messages.pop(container_id, None)
@@ -37,8 +37,11 @@ class StatusUpdater:
     def update(
         self, seen: PodState, *, terminal: bool = False, ending: bool = False, restarting: bool = False
     ) -> None:
-        """`terminal`: it has ended for good. `ending`: the node ends it; it has not failed before its containers
-        have ended. `restarting`: all of them are ended to begin anew."""
+        """Compute the status and report it.
+
+        `terminal` means that the pod has terminated permanently. `ending` means that it is being stopped, and is not
+        Failed until its containers have exited. `restarting` means that RestartAllContainers is in progress.
+        """
         pod, granted = self._reporter.local, self._resizer.allocated_pod(self._reporter.pod)
         for container in seen.containers:
             if container.state is State.EXITED and container.id not in self._messages:

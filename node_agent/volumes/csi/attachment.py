@@ -1,5 +1,7 @@
-"""Whether a volume is attached to this node. The controller manager and the driver's attacher do that; here it is
-waited for."""
+"""Reads a volume's VolumeAttachment.
+
+The controller manager and the driver's attacher attach it; the kubelet waits.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ NOT_YET: Final = "the volume is not attached to this node yet"
 
 
 async def publish_context(links: NodeLinks, place: Place) -> dict[str, str]:
-    """What the driver said when it attached the volume. Raises CsiError."""
+    """Return the attachment's publish context. Raises CsiError if the volume is not attached."""
     try:
         attachment = await _get(links, place)
     except ApiError as error:
@@ -32,7 +34,7 @@ async def publish_context(links: NodeLinks, place: Place) -> dict[str, str]:
 
 
 async def is_over_the_limit(links: NodeLinks, place: Place) -> bool:
-    """Whether the driver has said that the node takes no more volumes."""
+    """Return whether attaching failed because the node has reached its volume limit."""
     with contextlib.suppress(ApiError):
         error = meta.status(await _get(links, place)).get("attachError") or {}
         return error.get("errorCode") == Code.RESOURCE_EXHAUSTED

@@ -1,4 +1,4 @@
-"""What a node reads and says of a claim that grows, whoever enlarges its file system."""
+"""The PVC status updates and events for node expansion, shared by CSI and local volumes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ CONDITIONS: Final = ("Resizing", "FileSystemResizePending", "ControllerResizeErr
 
 
 def finished(claim: JsonObject, size: str) -> JsonObject:
-    """A patch of its status."""
+    """Return the status patch that marks the PVC as expanded to `size`."""
     status = meta.status(claim)
     others = any(name != "storage" for name in status.get("allocatedResourceStatuses") or ())
     return {
@@ -25,7 +25,7 @@ def finished(claim: JsonObject, size: str) -> JsonObject:
 
 
 async def write(links: NodeLinks, claim: JsonObject, status: JsonObject) -> JsonObject:
-    """Unless the claim has changed meanwhile. Raises ApiError."""
+    """Patch the PVC's status. Raises ApiError on failure, including if the PVC has changed meanwhile."""
     patch = {"metadata": {"resourceVersion": meta.resource_version(claim)}, "status": status}
     return await links.client.persistentvolumeclaims.patch(
         meta.name(claim), patch, namespace=meta.namespace(claim), subresource="status"

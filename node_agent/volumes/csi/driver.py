@@ -1,4 +1,4 @@
-"""Calls the Node service of one CSI driver, and tells a call that has failed from one that may still be under way."""
+"""Calls one CSI driver's Node service, and distinguishes final failures from calls that may still be in progress."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ M = TypeVar("M", bound=Message)
 SERVICE: Final = "/csi.v1.Node/"
 CALL_S: Final = 120.0
 UNCERTAIN: Final = (Code.CANCELLED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE, Code.RESOURCE_EXHAUSTED, Code.ABORTED)
-"""After these the driver may have done what it was asked, or still be at it (upstream `isFinalError`)."""
+"""After these codes, the operation may have succeeded or still be running (upstream `isFinalError`)."""
 
 Can = pb.NodeServiceCapability.RPC
 
 
 class CsiError(Exception):
-    """Something about a volume did not work, and is tried again. `code` is the driver's, where it was asked."""
+    """A volume operation failed and will be retried. `code` is the gRPC status, if the driver was called."""
 
     def __init__(self, message: str, code: Code | None = None) -> None:
         super().__init__(message)
@@ -30,7 +30,7 @@ class CsiError(Exception):
 
     @property
     def is_final(self) -> bool:
-        """The driver has answered that it did nothing."""
+        """Whether the driver's response guarantees that the operation did not happen."""
         return self.code is not None and self.code not in UNCERTAIN
 
 
@@ -43,13 +43,15 @@ class Driver:
         self._metrics = metrics
 
     async def abilities(self) -> frozenset[int]:
-        """Of `Can`; asked each time, as a driver can be exchanged behind its socket. Raises CsiError."""
+        """Return the `Can` capabilities, uncached because the driver may be replaced. Raises CsiError on failure."""
         answer = await self.call(pb.NodeGetCapabilitiesRequest(), pb.NodeGetCapabilitiesResponse)
         return frozenset(item.rpc.type for item in answer.capabilities)
 
     async def undo(self, request: Message, answer: type[Message]) -> None:
-        """A volume that it does not know any more needs no undoing, though upstream would ask for ever. The caller
-        finds out whether something is still mounted. Raises CsiError."""
+        """Make an unpublish or unstage call, treating NotFound as success where upstream would retry forever.
+
+        The caller checks whether anything is still mounted. Raises CsiError on other failures.
+        """
         try:
             await self.call(request, answer)
         except CsiError as error:
@@ -57,7 +59,7 @@ class Driver:
                 raise
 
     async def call(self, request: Message, answer: type[M]) -> M:
-        """The method that `request` is named after, on a connection of its own. Raises CsiError."""
+        """Call the method that `request` is named after, on a new connection. Raises CsiError on failure."""
         method = SERVICE + type(request).__name__.removesuffix("Request")
         channel, begun_s, code = self._network.dial(f"unix:{self.endpoint}"), self._clock.monotonic(), Code.CANCELLED
         try:

@@ -1,4 +1,4 @@
-"""The CSI drivers of this node: the handler of the plug-in type CSIPlugin, and what their CSIDriver objects say."""
+"""Tracks this node's CSI drivers and their CSIDriver objects. It handles the plugin type CSIPlugin."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Drivers:
     def __init__(
         self, links: NodeLinks, network: Network, metrics: AgentMetrics, changed: Callable[[str], None]
     ) -> None:
-        """`changed` gets the name of a driver that has registered, or whose CSIDriver is another one."""
+        """Create the handler. `changed` is called with a driver's name when it registers or its CSIDriver changes."""
         self._links = links
         self._network = network
         self._metrics = metrics
@@ -39,19 +39,19 @@ class Drivers:
         self._objects = Informer(links.client.csidrivers, links.host)
         self._registered: dict[str, tuple[Plugin, Driver]] = {}
         self._told: dict[str, tuple[str, float]] = {}
-        """By driver: the uid of the Node that the cluster was last told of it for, and when."""
+        """For each driver, the UID of the Node that its info was last published for, and when."""
         self._untold: dict[str, float] = {}
-        """When telling it failed."""
+        """When publishing each driver's info last failed."""
         self._look = asyncio.Event()
 
     def get(self, name: str) -> Driver:
-        """Raises CsiError."""
+        """Return the named driver. Raises CsiError if it is not registered."""
         if name not in self._registered:
             raise CsiError(f"driver name {name} not found in the list of registered CSI drivers")
         return self._registered[name][1]
 
     async def described(self, name: str) -> JsonObject | None:
-        """Its CSIDriver, which it need not have."""
+        """Return the driver's CSIDriver object, or None if it has none."""
         await self._objects.wait_synced()
         return self._objects.get(name)
 
@@ -66,7 +66,7 @@ class Drivers:
 
     async def register(self, plugin: Plugin) -> None:
         driver = Driver(plugin.name, plugin.endpoint, self._network, self._links.host.clock, self._metrics)
-        # First: the scheduler sends pods as soon as the node has the driver's labels.
+        # Register it first, because the scheduler sends pods as soon as the node has the driver's labels.
         self._registered[plugin.name] = plugin, driver
         try:
             await self.tell_of(driver)
@@ -82,7 +82,7 @@ class Drivers:
             await self._withdraw(plugin.name)
 
     async def tell_of(self, driver: Driver) -> None:
-        """Ask it about this node, and tell the cluster. Raises CsiError."""
+        """Call NodeGetInfo and publish the result in the Node and CSINode. Raises CsiError on failure."""
         uid = self._node_uid()
         info = await driver.call(pb.NodeGetInfoRequest(), pb.NodeGetInfoResponse)
         await self._info.put(driver.name, info)
@@ -100,7 +100,7 @@ class Drivers:
             self._look.set()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Watch CSIDrivers and keep the published driver info current, until cancelled."""
 
         def described(obj: JsonObject) -> None:
             self._look.set()
@@ -121,7 +121,9 @@ class Drivers:
                         await self._look.wait()
 
     def _due_in_s(self, name: str) -> float | None:
-        """Until the cluster is told of a driver again: after a failure, for a new Node, or to renew its count."""
+        """Return the seconds until a driver's info is republished: after a failure, for a new Node, or to renew its
+        limit.
+        """
         now_s = self._links.host.clock.monotonic()
         if name in self._untold:
             return self._untold[name] + RETRY_S - now_s
@@ -149,6 +151,6 @@ class Drivers:
 
 
 def _highest(plugin: Plugin) -> tuple[int, ...]:
-    """Of the versions of CSI that it speaks and this agent does; empty for none."""
+    """Return the plugin's highest CSI 1.x version, or an empty tuple if it has none."""
     found = [match[1] for text in plugin.versions if (match := _VERSION.match(text))]
     return max((tuple(map(int, text.split("."))) for text in found), default=())

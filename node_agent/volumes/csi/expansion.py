@@ -1,8 +1,7 @@
-"""The node's part in a claim that grows: the driver enlarges the file system, and the claim's status says so.
+"""The node's part of expanding a CSI volume: the driver grows the filesystem, and the PVC's status is updated.
 
-The external resizer has grown the volume itself by then, and left the claim at NodeResizePending. One of before
-KEP-1790 leaves no such state, and is followed by the sizes alone. Upstream: pkg/volume/util/operationexecutor
-(node_expander.go).
+By then the external resizer has expanded the volume and set NodeResizePending. A resizer from before KEP-1790 sets no
+such state, so the sizes alone are compared. Upstream: pkg/volume/util/operationexecutor (node_expander.go).
 """
 
 from __future__ import annotations
@@ -28,15 +27,15 @@ FAILED: Final = "Expander.NodeExpand failed to expand the volume : "
 
 
 class Expansion:
-    """Of one volume, for as long as it is on the node."""
+    """The expansion state of one volume while it is on the node."""
 
     def __init__(self, links: NodeLinks) -> None:
         self._links = links
         self._size_bytes: int | None = None
-        """Of its file system here. A claim that several nodes share tells of the first that has grown."""
+        """The filesystem's size on this node. A shared PVC's status reflects only the first node that expanded it."""
         self._has_failed = False
         self._is_offline_only = False
-        """The driver does not grow it while it is in use."""
+        """Whether the driver refuses to expand the volume while it is in use."""
 
     def is_due(self, use: Use) -> bool:
         if use.claim is None or use.volume is None:
@@ -49,7 +48,7 @@ class Expansion:
         return state in OUR_TURN or (not state and storage.volume_bytes(use.volume) > self._size_bytes)
 
     async def grow(self, use: Use, place: Place, staging: str, driver: Driver) -> None:
-        """As far as it is the node's turn. Raises CsiError."""
+        """Expand the volume if it is the node's turn. Raises CsiError on failure."""
         claims, known = self._links.client.persistentvolumeclaims, use.claim or {}
         try:
             claim = await claims.get(meta.name(known), namespace=meta.namespace(known))
@@ -101,7 +100,7 @@ class Expansion:
         self._size_bytes, self._has_failed = max(quantity.value(size), storage.volume_bytes(use.volume or {})), False
 
     async def _failed(self, claim: JsonObject, size: str, error: CsiError) -> None:
-        """Raises CsiError, unless the volume is only too busy to grow."""
+        """Record a failed expansion. Raises CsiError unless the driver only requires the volume to be offline."""
         if error.is_final and storage.growth_state(claim):
             now = rfc3339(self._links.host.clock.now())
             found = conditions.make(
@@ -109,7 +108,7 @@ class Expansion:
             )
             listed = conditions.with_condition(meta.status(claim).get("conditions") or (), found)
             change: JsonObject = {"conditions": listed}
-            # The user has asked for another size meanwhile, to which the resizer only turns once this is given up.
+            # The user has requested another size, which the resizer handles only once this one is marked infeasible.
             is_given_up = self._has_failed and storage.claim_bytes(claim) != quantity.value(size)
             if error.code in INFEASIBLE or is_given_up:
                 change["allocatedResourceStatuses"] = {"storage": "NodeResizeInfeasible"}

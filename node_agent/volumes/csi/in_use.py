@@ -1,8 +1,7 @@
-"""The Node's `status.volumesInUse`, by which agent and attach-detach controller keep out of each other's way.
+"""Maintains the Node's `status.volumesInUse`, which coordinates the kubelet with the attach-detach controller.
 
-The agent lists a volume before it looks whether that is in `volumesAttached`. The controller takes it out of
-`volumesAttached` before it looks whether it is in use. So one of them always sees the other, and nothing is detached
-while it is mounted.
+The kubelet lists a volume there before checking `volumesAttached`. The controller removes it from `volumesAttached`
+before checking whether it is in use. So one always sees the other, and nothing is detached while it is mounted.
 """
 
 from __future__ import annotations
@@ -27,8 +26,10 @@ class VolumesInUse:
     def __init__(
         self, links: NodeLinks, volumes: Callable[[], Mapping[str, bool]], usable: Callable[[str], None]
     ) -> None:
-        """`volumes` gives all on the node by their unique names: whether each is known to need attachment. `usable`
-        is called with one for which `is_attached` has become true."""
+        """Create the writer. `volumes` maps each volume's unique name to whether it is known to need attachment.
+
+        `usable` is called with a volume's name when `is_attached` becomes true for it.
+        """
         self._links = links
         self._volumes = volumes
         self._usable = usable
@@ -39,7 +40,7 @@ class VolumesInUse:
         self._written = asyncio.Event()
 
     def is_attached(self, name: str) -> bool:
-        """And the controller knows not to detach it."""
+        """Return whether the volume is attached and listed as in use, so that it will not be detached."""
         return name in self._attached
 
     def changed(self) -> None:
@@ -50,7 +51,7 @@ class VolumesInUse:
         await self._written.wait()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Keep `volumesInUse` up to date until cancelled."""
         links, pause_s = self._links, RETRY_MIN_S
         links.node.add_handler(added=lambda _node: self._look.set(), updated=lambda *_: self._look.set())
         await links.node.wait_synced()
@@ -69,10 +70,13 @@ class VolumesInUse:
             await self._look.wait()
 
     async def _write(self, *, anyway: bool) -> None:
-        """`anyway`: a write that failed may have arrived. Raises ApiError."""
+        """Write the list if it changed, or `anyway`, since a failed write may have been applied.
+
+        May raise ApiError.
+        """
         links = self._links
         listed = self._status().get("volumesInUse") or []
-        # Of what a former agent left, only the list itself says whether it was attached.
+        # For a previous kubelet's volumes, only the list itself shows whether they were attached.
         wanted = sorted(name for name, attaches in self._volumes().items() if attaches or name in listed)
         self._attached &= frozenset(wanted)
         if anyway or wanted != sorted(listed):
@@ -85,6 +89,6 @@ class VolumesInUse:
             self._usable(name)
 
     def _status(self) -> JsonObject:
-        """The informer may still have what was there before the last write."""
+        """Return the newest known Node status, since the informer may predate our last write."""
         nodes = (self._answered, self._links.node.get(self._links.node_name) or {})
         return meta.status(max(nodes, key=lambda node: int(meta.resource_version(node) or 0)))

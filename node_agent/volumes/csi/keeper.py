@@ -1,8 +1,8 @@
-"""One CSI volume on this node: a task that brings the driver to what pods want of it, one call at a time.
+"""Reconciles one CSI volume on this node with what its pods need, in a task that makes one driver call at a time.
 
-Pods' workers only say what they want, and wait. So a pod that is deleted cuts off no call, a driver that hangs holds
-up nothing but its volume, and staging never crosses unstaging. What a call may have done counts as done until the
-driver has undone it, unless its answer was final (`CsiError.is_final`).
+Pod workers only state what they need, and wait. So deleting a pod interrupts no call, a hung driver blocks only its
+volume, and staging never overlaps unstaging. A failed call counts as having taken effect until it is undone, unless
+its error was final (`CsiError.is_final`).
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ RETRY_MIN_S: Final = 0.5
 RETRY_MAX_S: Final = 30.0
 ATTACH_QUIETLY_S: Final = 15.0
 ATTACH_S: Final = 123.0
-"""After which a pod is given up whose volume is one too many for the node (upstream `podAttachAndMountTimeout`)."""
+"""The wait before rejecting a pod whose volume exceeds the attach limit (upstream `podAttachAndMountTimeout`)."""
 STEPS: Final = {
     "attach": ("MountVolume.WaitForAttach", "MapVolume.WaitForAttach"),
     "stage": ("MountVolume.MountDevice", "MapVolume.SetUpDevice"),
@@ -46,12 +46,12 @@ STEPS: Final = {
     "unpublish": ("UnmountVolume.TearDown", "UnmapVolume.UnmapPodDevice"),
     "unstage": ("UnmountDevice", "UnmapDevice"),
 }
-"""As upstream's events name them, for a file system and for a block device."""
+"""The steps' names in upstream's events, for a filesystem and for a block volume."""
 
 
 @dataclass(frozen=True)
 class Shared:
-    """What all keepers of a node have."""
+    """The dependencies shared by all of a node's keepers."""
 
     links: NodeLinks
     drivers: Drivers
@@ -65,24 +65,24 @@ class Keeper:
         self._links = shared.links
         self.driver = place.driver
         self.publications: dict[str, Publication] = {}
-        """By where they are published."""
+        """The publications by target path."""
         self.attaches = False
         self.staged: Place | None = None
-        """Where the driver has it staged, or may have."""
+        """Where the volume is, or may be, staged."""
         self._is_staged = False
-        """This agent has seen it staged, and has not tried to unstage it."""
+        """Whether this kubelet has staged the volume and not yet tried to unstage it."""
         self._expansion = Expansion(shared.links)
         self._asked = asyncio.Event()
         self._urged = asyncio.Event()
 
     def ask(self, *, urgently: bool = False) -> None:
-        """There may be something to do; `urgently`: what has failed may work now."""
+        """Trigger a reconcile. `urgently` also skips the current backoff."""
         self._asked.set()
         if urgently:
             self._urged.set()
 
     async def run(self) -> None:
-        """Until nothing of the volume is left on the node."""
+        """Reconcile until the volume is neither published nor staged."""
         pause_s = RETRY_MIN_S
         while self.publications or self.staged is not None:
             self._asked.clear()
@@ -98,7 +98,9 @@ class Keeper:
             pause_s = min(RETRY_MAX_S, pause_s * 2)
 
     async def _round(self) -> bool:
-        """Whether all has worked. Those that go come first: the next pod may need the volume alone."""
+        """Reconcile once and return whether all succeeded. Unpublish first, as the next pod may need exclusive
+        access.
+        """
         worked = True
         for publication in sorted(self.publications.values(), key=lambda item: item.is_wanted):
             try:
@@ -128,7 +130,7 @@ class Keeper:
                 self._links.wake(publication.place.pod_uid)
 
     async def _provide(self, publication: Publication, use: Use) -> None:
-        """Raises VolumeError."""
+        """Mount the volume for a pod and expand it if due. Raises VolumeError on failure."""
         place = publication.place
         described = await self._shared.drivers.described(self.driver)
         if not publication.is_confirmed or meta.spec(described or {}).get("requiresRepublish"):
@@ -162,7 +164,7 @@ class Keeper:
             await self._publish(publication, use, driver, offer)
 
     async def _attached(self, publication: Publication, described: JsonObject | None) -> dict[str, str]:
-        """The volume's publish context. Raises VolumeError."""
+        """Return the volume's publish context. Raises VolumeError if it is not attached yet."""
         place, in_use = publication.place, self._shared.in_use
         if place.is_inline or not storage.needs_attachment(described):
             return {}
@@ -176,7 +178,7 @@ class Keeper:
         step = STEPS["attach"][place.is_block]
         may_shrink = meta.spec(described or {}).get("nodeAllocatableUpdatePeriodSeconds")
         if waited_s >= ATTACH_S and may_shrink and await attachment.is_over_the_limit(self._links, place):
-            with contextlib.suppress(CsiError):  # the next period does it
+            with contextlib.suppress(CsiError):  # The periodic update retries.
                 await self._shared.drivers.tell_of(self._shared.drivers.get(self.driver))
             message = (
                 f"Node has reached its volume attachment limit, rejecting pod. unattached volumes=[{place.name}]"
@@ -193,7 +195,7 @@ class Keeper:
         except CsiError as error:
             if error.is_final and not was_touched:
                 self.staged = None
-                with contextlib.suppress(OSError):  # the driver's word is what to tell
+                with contextlib.suppress(OSError):  # Report the driver's error, not this one.
                     await asyncio.to_thread(place.after_unstaging)
             raise
         self._is_staged = True
@@ -204,17 +206,17 @@ class Keeper:
         await asyncio.to_thread(place.before_publishing, self._links.node_name)
         publication.is_touched = True
         if place.is_block:
-            self.staged = self.staged or place  # its note is where that of staging is, and goes with it
+            self.staged = self.staged or place  # Its checkpoint is stored and removed with staging's.
         try:
             await driver.call(request, pb.NodePublishVolumeResponse)
         except CsiError as error:
             if error.is_final and not was_touched:
-                with contextlib.suppress(OSError):  # then something is left to unpublish
+                with contextlib.suppress(OSError):  # On failure, it must still be unpublished.
                     await asyncio.to_thread(place.after_unpublishing)
                     publication.is_touched = False
             raise
         group = use.group_to_own(offer)
-        # What a former agent gave to a pod that still runs has the modes that the pod has chosen since.
+        # Skip a volume that a previous kubelet gave to a running pod, which may have changed its modes since.
         if group is not None and (publication.is_confirmed or not publication.is_live):
             with self._timed("volume_apply_access_control"):
                 await give_to_group(use.setting, place.target, group)
@@ -265,7 +267,7 @@ class Keeper:
 
 @contextlib.contextmanager
 def _step(name: str, place: Place, reason: str = "") -> Iterator[None]:
-    """Turns what goes wrong within into the VolumeError that the pod is told."""
+    """Convert any exception in the block into the VolumeError reported to the pod."""
     try:
         yield
     except Exception as error:

@@ -1,15 +1,16 @@
-"""Where CSI volumes are on a node, and the notes by which the next agent finds them. The layout is upstream's,
-because drivers and backup tools rely on it:
+"""The paths of CSI volumes on a node, and the checkpoints by which the next kubelet finds them.
 
-    pods/UID/volumes/kubernetes.io~csi/NAME/mount                    published; vol_data.json is beside it
-    plugins/kubernetes.io/csi/DRIVER/SHA256/globalmount              staged; vol_data.json is beside it
-    plugins/kubernetes.io/csi/volumeDevices/publish/NAME/UID         a block device, published
-    plugins/kubernetes.io/csi/volumeDevices/staging/NAME             staged
-    plugins/kubernetes.io/csi/volumeDevices/NAME/data/vol_data.json
-    pods/UID/volumeDevices/kubernetes.io~csi/NAME                    a link to the published device
+The layout is upstream's, because drivers and backup tools rely on it:
 
-NAME is that of the PersistentVolume, or of an inline volume. A note is on disk before its driver is called, and until
-that call was undone. Nothing here removes a folder that is not empty: it might be a volume's data.
+- `pods/UID/volumes/kubernetes.io~csi/NAME/mount`: published, with vol_data.json beside it
+- `plugins/kubernetes.io/csi/DRIVER/SHA256/globalmount`: staged, with vol_data.json beside it
+- `plugins/kubernetes.io/csi/volumeDevices/publish/NAME/UID`: a published block device
+- `plugins/kubernetes.io/csi/volumeDevices/staging/NAME`: a staged block device
+- `plugins/kubernetes.io/csi/volumeDevices/NAME/data/vol_data.json`: a block device's checkpoint
+- `pods/UID/volumeDevices/kubernetes.io~csi/NAME`: a symlink to the published device
+
+NAME is the name of the PersistentVolume or inline volume. A checkpoint is on disk from before the driver is called
+until that call is undone. Non-empty directories are never removed, since they might hold a volume's data.
 """
 
 from __future__ import annotations
@@ -35,14 +36,14 @@ NOTE: Final = "vol_data.json"
 
 @dataclass(frozen=True)
 class Place:
-    """Of a volume on the node, and for one pod."""
+    """The paths of one volume on the node and in one pod."""
 
     root: str
     driver: str
     handle: str
     name: str
     pod_uid: str = ""
-    """Empty for one that was found staged."""
+    """Empty for a volume recovered from its staging checkpoint."""
     is_block: bool = False
     is_inline: bool = False
 
@@ -75,7 +76,7 @@ class Place:
     def _of_devices(self, *parts: str) -> str:
         return os.path.join(self.root, OWN_FOLDER, "volumeDevices", *parts)
 
-    # All of these raise OSError.
+    # All of these raise OSError on failure.
 
     def before_staging(self, node: str) -> None:
         self._write(self._own_note, node)
@@ -97,7 +98,7 @@ class Place:
         folder = os.path.dirname(self._own_note)
         _remove(self.staging, self._own_note, folder)
         for parent in (os.path.dirname(folder), *([self._of_devices("publish", self.name)] if self.is_block else [])):
-            with contextlib.suppress(OSError):  # other volumes are in it
+            with contextlib.suppress(OSError):  # Other volumes may still be in it.
                 os.rmdir(parent)
 
     def _write(self, path: str, node: str) -> None:
@@ -116,7 +117,7 @@ class Place:
 
 
 def _remove(*paths: str) -> None:
-    """Files, links and empty folders; stops at the first that is in use."""
+    """Remove files, symlinks and empty directories in order. Raises OSError at the first that is in use."""
     for path in paths:
         with contextlib.suppress(FileNotFoundError):
             try:
@@ -126,13 +127,13 @@ def _remove(*paths: str) -> None:
 
 
 def published(root: str) -> Iterator[Place]:
-    """What former agents may have had published."""
+    """Yield the volumes that previous kubelets may have published."""
     for path in _matches(root, "pods", "*", VOLUMES, "*"):
         uid = path.split(os.sep)[-4]
         if place := _read(root, os.path.join(path, NOTE), uid):
             yield place
         else:
-            # The node went down before the note was whole, so before the driver was called.
+            # The node went down before the checkpoint was complete, so the driver was never called.
             with contextlib.suppress(OSError):
                 _remove(os.path.join(path, "mount"), os.path.join(path, NOTE), path)
     for path in _matches(root, "pods", "*", DEVICES, "*"):
@@ -145,7 +146,7 @@ def published(root: str) -> Iterator[Place]:
 
 
 def staged(root: str) -> Iterator[Place]:
-    """The same for what they may have had staged, with a pod or without."""
+    """Yield the volumes that previous kubelets may have staged, whether or not a pod uses them."""
     notes = [(path, False) for path in _matches(root, OWN_FOLDER, "*", "*", NOTE)]
     notes += [(path, True) for path in _matches(root, OWN_FOLDER, "volumeDevices", "*", "data", NOTE)]
     for path, is_block in notes:

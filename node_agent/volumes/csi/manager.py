@@ -1,7 +1,7 @@
-"""The CSI volumes of a node's pods: a `Keeper` for each, and what pods' workers call. Upstream's volume manager.
+"""Manages the CSI volumes of a node's pods with one `Keeper` each, like upstream's volume manager.
 
-It begins with what former agents noted on disk, all of which counts as uncertain: it is staged and published again
-when its pod asks, and unpublished when its pod has ended or turns out to be gone.
+It starts from previous kubelets' checkpoints and treats them all as uncertain. Such a volume is staged and published
+again when its pod needs it, and unpublished when its pod has ended or is gone.
 """
 
 from __future__ import annotations
@@ -35,26 +35,26 @@ from argosy.wire.rpc import Network
 log = logs.get("node_agent.volumes.csi.manager")
 
 UNSTAGE_S: Final = 2.0
-"""How long a pod's end waits for its volumes to be free for other nodes; they are freed without it, too."""
+"""How long a pod's termination waits for its volumes to be unstaged. Unstaging continues regardless."""
 MEASURED_S: Final = 60.0
 MEASURE_S: Final = 2.0
-"""How long who asks for statistics waits for drivers; what comes later is there for the next."""
+"""How long a stats request waits for drivers. Later results are kept for the next request."""
 
 
 class CsiManager:
     def __init__(self, root_dir: str, links: NodeLinks, network: Network, metrics: AgentMetrics) -> None:
-        """Raises OSError."""
+        """Recover the volumes from their checkpoints. Raises OSError if the CSI directory cannot be created."""
         self._root = root_dir
         self._clock = links.host.clock
         self.drivers = Drivers(links, network, metrics, self._driver_changed)
         self._in_use = VolumesInUse(links, self._attaching, self._attached)
         self._shared = Shared(links, self.drivers, self._in_use, metrics)
         self._keepers: dict[str, Keeper] = {}
-        """By the volume's unique name."""
+        """The keepers by unique volume name."""
         self._keeping: dict[str, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._named: dict[tuple[str, str], Publication] = {}
-        """By pod uid and the volume's name in the pod."""
+        """The publications by pod UID and the volume's name in the pod."""
         os.makedirs(os.path.join(root_dir, OWN_FOLDER), mode=0o750, exist_ok=True)
         for place in layout.staged(root_dir):
             self._keepers.setdefault(place.unique_name, Keeper(self._shared, place)).staged = place
@@ -63,7 +63,7 @@ class CsiManager:
             keeper.publications[place.target] = Publication(place, self._clock.monotonic(), is_touched=True)
 
     async def run(self) -> None:
-        """Until cancelled. Nothing is unpublished then: containers go on running."""
+        """Run until cancelled. Nothing is unpublished on exit, because containers keep running."""
         try:
             for name in self._keepers:
                 self._keep(name)
@@ -76,7 +76,7 @@ class CsiManager:
             await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def set_up(self, setting: Setting, claim: JsonObject | None, volume: JsonObject | None) -> str:
-        """Where it is published. One that is there already is brought up to date aside. Raises VolumeError."""
+        """Publish a volume and return its path. A live one is refreshed in the background. May raise VolumeError."""
         key = (meta.uid(setting.pod), setting.name)
         use = Use(setting, claim, volume)
         place = use.place(self._root)
@@ -84,7 +84,7 @@ class CsiManager:
         publication = keeper.publications.setdefault(place.target, Publication(place, self._clock.monotonic()))
         is_first = publication.use is None or not publication.is_wanted
         if is_first:
-            # After a reboot the folder is there, and would be given to containers as if it were the volume.
+            # After a reboot the bare directory still exists, and must not be mistaken for the volume.
             was_given = publication.is_wanted and publication.is_touched and not setting.is_new
             publication.is_live, publication.error = was_given and mounts.is_mounted(place.target), None
         self._named[key] = publication
@@ -99,7 +99,7 @@ class CsiManager:
         return place.target
 
     def place(self, pod_uid: str, name: str) -> VolumePlace | None:
-        """None for a volume of another kind."""
+        """Return the location and usage of a pod's volume, or None if it is not a CSI volume."""
         publication = self._named.get((pod_uid, name))
         if publication is None:
             return None
@@ -107,7 +107,7 @@ class CsiManager:
         return VolumePlace(name, plugin, path if publication.is_live else "", True, publication.space)
 
     async def measure(self) -> None:
-        """Bring up to date how full `place` says that volumes are."""
+        """Refresh the usage that `place` reports."""
         now_s, measuring = self._clock.monotonic(), []
         for item in self._named.values():
             if item.is_live and (item.measured_at_s is None or now_s - item.measured_at_s >= MEASURED_S):
@@ -126,7 +126,7 @@ class CsiManager:
             log.info("a volume was not measured", volume=place.name, error=error)
 
     def let_go(self, pod_uid: str) -> list[Publication]:
-        """Have a pod's volumes unpublished; gives those that are not yet."""
+        """Start unpublishing a pod's volumes, and return the publications that remain."""
         for key in [key for key in self._named if key[0] == pod_uid]:
             del self._named[key]
         found = []
@@ -140,7 +140,7 @@ class CsiManager:
         return found
 
     async def release(self, pod_uid: str, warn: Warn) -> None:
-        """The same; returns when they are, however long their drivers take."""
+        """Unpublish a pod's volumes and wait for that, however long their drivers take."""
         publications = self.let_go(pod_uid)
         names = [publication.place.unique_name for publication in publications]
         for publication in publications:

@@ -1,6 +1,6 @@
-"""Tells the cluster which CSI drivers a node has: its CSINode, and the Node's topology labels and driver ids.
+"""Publishes a node's CSI drivers in its CSINode and in the Node's topology labels and node ID annotation.
 
-Upstream: pkg/volume/csi/nodeinfomanager. The CSINode is made with the node's first driver, and goes with the Node.
+Upstream: pkg/volume/csi/nodeinfomanager. The CSINode is created with the first driver and is owned by the Node.
 """
 
 from __future__ import annotations
@@ -30,7 +30,10 @@ class NodeInfo:
         self._lock = asyncio.Lock()
 
     async def put(self, driver: str, info: pb.NodeGetInfoResponse | None) -> None:
-        """None takes the driver away; its labels stay, as volumes may name them. Raises CsiError."""
+        """Publish a driver's info.
+
+        None removes it but keeps its labels, which volumes may use. May raise CsiError.
+        """
         if info is not None and not info.node_id:
             raise CsiError("error adding CSI driver node info: driverNodeID must not be empty")
         async with self._lock:
@@ -68,12 +71,14 @@ class NodeInfo:
             return found
         others = [item for item in listed if item is not old]
         if old is not None and entry is not None and _essence(old)[:2] != _essence(entry)[:2]:
-            # Of an entry that stays, only the count may change.
+            # An existing entry is immutable except for its count, so remove it first.
             found = await csi_nodes.update({**found, "spec": {"drivers": others}})
         return await csi_nodes.update({**found, "spec": {"drivers": [*others, entry] if entry else others}})
 
     async def _own_csi_node(self, node: JsonObject) -> JsonObject:
-        """That of a former Node of the same name is about to be collected, with whatever is written into it."""
+        """Return this Node's CSINode, creating it if needed. A previous Node's is replaced, as it is about to be
+        collected.
+        """
         csi_nodes = self._client.csinodes
         try:
             found = await csi_nodes.get(self._name)
@@ -91,7 +96,7 @@ class NodeInfo:
 
 
 async def _persistently(kind: str, write: Callable[[], Awaitable[JsonObject]]) -> JsonObject:
-    """A registration that fails ends the driver's registrar, so a passing fault should not fail it."""
+    """Retry a write, because a transient error would fail the registration and make the driver's registrar exit."""
     for attempt in range(TRIES - 1):
         with contextlib.suppress(ApiError):
             return await write()
@@ -103,7 +108,7 @@ async def _persistently(kind: str, write: Callable[[], Awaitable[JsonObject]]) -
 
 
 def _node_ids(node: JsonObject) -> dict[str, str]:
-    """By driver. The annotation is the agent's own: what cannot be read is written anew."""
+    """Return the node IDs by driver. The kubelet owns the annotation, so an unreadable one is overwritten."""
     with contextlib.suppress(ValueError):
         if isinstance(found := json.loads(meta.annotations(node).get(NODE_IDS) or "{}"), dict):
             return found

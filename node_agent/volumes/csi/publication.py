@@ -1,4 +1,4 @@
-"""One pod's share in a CSI volume: what the pod's worker and the volume's keeper tell each other."""
+"""One pod's use of a CSI volume: the state shared between the pod's worker and the volume's keeper."""
 
 from __future__ import annotations
 
@@ -15,20 +15,20 @@ class Publication:
     place: Place
     asked_at_s: float
     use: Use | None = None
-    """As the pod last asked for it; None for one that a former agent left, until its pod asks again."""
+    """The pod's latest request. None for a publication recovered from disk, until its pod requests it again."""
     is_wanted: bool = True
     is_touched: bool = False
-    """The driver has it, or may have: it must be unpublished."""
+    """Whether the driver may have published it, so that it must be unpublished."""
     is_live: bool = False
-    """Containers may be given it."""
+    """Whether containers may mount it."""
     is_confirmed: bool = False
-    """This agent has seen it published."""
+    """Whether this kubelet has published it successfully."""
     is_gone: bool = False
     is_due: bool = False
-    """The pod has asked since the keeper last came to an end with it."""
+    """Whether the pod has made a request that the keeper has not completed."""
     error: VolumeError | None = None
-    """Why it is not live, or not gone."""
+    """Why it is not yet live, or not yet gone."""
     news: asyncio.Event = field(default_factory=asyncio.Event)
-    """It is live, or gone, or has an error."""
+    """Set when it becomes live, is gone, or has an error."""
     space: Space | None = None
     measured_at_s: float | None = None

@@ -1,4 +1,4 @@
-"""csi: a volume of a CSI driver. This is all of CSI that a node loads until it has a driver or such a volume."""
+"""The csi volume source. The rest of the CSI code is imported only once a node has a driver or a CSI volume."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ if TYPE_CHECKING:
 FOLDER: Final = "kubernetes.io~csi"
 VOLUMES: Final = f"volumes/{FOLDER}"
 DEVICES: Final = f"volumeDevices/{FOLDER}"
-"""Both in a pod's folder."""
+"""VOLUMES and DEVICES are relative to a pod's directory."""
 OWN_FOLDER: Final = "plugins/kubernetes.io/csi"
-"""In the agent's folder."""
+"""Relative to the kubelet's root directory."""
 
 
 class InlineCsiVolume:
@@ -39,7 +39,7 @@ class CsiOnDemand:
         self._metrics = metrics
         self._needed = asyncio.Event()
         self.manager: CsiManager | None = None
-        """None while the node has had nothing to do with CSI."""
+        """None until the node first needs CSI."""
         plugins.handle("CSIPlugin", lambda: self._load().drivers)
         if os.path.isdir(os.path.join(root_dir, OWN_FOLDER)):
             self._load()
@@ -48,7 +48,7 @@ class CsiOnDemand:
         return await self._load().set_up(setting, claim, volume)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Wait until CSI is needed, then run its manager until cancelled."""
         await self._needed.wait()
         await self._load().run()
 

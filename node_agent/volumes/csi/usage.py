@@ -1,4 +1,4 @@
-"""How full a CSI volume is. Only its driver is asked: the file system may be one that does not answer."""
+"""Gets a CSI volume's usage from its driver. The filesystem itself is never read, since it might hang."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from argosy.pb import csi_pb2 as pb
 
 
 async def space_of(driver: Driver, place: Place) -> Space | None:
-    """None where the driver does not tell. Raises CsiError."""
+    """Return the volume's usage, or None if the driver reports none. Raises CsiError on failure."""
     if Can.GET_VOLUME_STATS not in await driver.abilities():
         return None
     request = pb.NodeGetVolumeStatsRequest(volume_id=place.handle, volume_path=place.target)

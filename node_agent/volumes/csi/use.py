@@ -1,4 +1,4 @@
-"""What one pod asks of a CSI volume, and the requests to the driver that follow from it.
+"""Describes how one pod uses a CSI volume, and builds the driver requests from that.
 
 Upstream: pkg/volume/csi (csi_mounter.go, csi_block.go, csi_attacher.go).
 """
@@ -33,18 +33,18 @@ _MODES: Final = {
     "ReadOnlyMany": (_Mode.MULTI_NODE_READER_ONLY, _Mode.MULTI_NODE_READER_ONLY),
     "ReadWriteMany": (_Mode.MULTI_NODE_MULTI_WRITER, _Mode.MULTI_NODE_MULTI_WRITER),
 }
-"""For a driver without SINGLE_NODE_MULTI_WRITER, and for one with it."""
+"""The CSI access modes for a driver without SINGLE_NODE_MULTI_WRITER, and for one with it."""
 
 
 @dataclass(frozen=True)
 class Offer:
-    """What is known of a volume's driver when it is called."""
+    """The information about a volume's driver that requests depend on."""
 
     abilities: frozenset[int]
     spec: JsonObject
-    """Of its CSIDriver; empty where it has none."""
+    """The spec of its CSIDriver; empty if it has none."""
     publish_context: Mapping[str, str]
-    """What it said when it attached the volume."""
+    """The context that the driver returned when it attached the volume."""
 
 
 @dataclass(frozen=True)
@@ -52,7 +52,7 @@ class Use:
     setting: Setting
     claim: JsonObject | None
     volume: JsonObject | None
-    """The PersistentVolume; both are None for an inline volume."""
+    """The PersistentVolume. It and `claim` are None for an inline volume."""
 
     @property
     def source(self) -> JsonObject:
@@ -80,7 +80,7 @@ class Use:
         )
 
     def check(self, described: JsonObject | None) -> None:
-        """Whether the driver, by its CSIDriver, has such volumes. Raises CsiError."""
+        """Raise CsiError if the CSIDriver does not allow this lifecycle mode, or an SELinux mount would be needed."""
         spec, driver = meta.spec(described or {}), self.source["driver"]
         mode, modes = "Persistent" if self.volume else "Ephemeral", spec.get("volumeLifecycleModes") or ["Persistent"]
         if mode not in modes:
@@ -93,7 +93,7 @@ class Use:
             )
 
     def _asks_for_selinux_mount(self) -> bool:
-        """Where upstream would add the mount option `context` (KEP-1710)."""
+        """Return whether upstream would add the SELinux mount option `context` (KEP-1710)."""
         pod = self.setting.pod
         outer = meta.spec(pod).get("securityContext") or {}
         policy = outer.get("seLinuxChangePolicy") or ("MountOption" if self.modes == [ONE_POD] else "Recursive")
@@ -105,7 +105,7 @@ class Use:
         return self.volume is not None and policy == "MountOption" and any(label.get("level") for label in labels)
 
     def group_to_own(self, offer: Offer) -> int | None:
-        """The pod's fsGroup, where it is the agent that gives the files to it."""
+        """Return the pod's fsGroup if the kubelet must apply it to the volume's files, else None."""
         policy = offer.spec.get("fsGroupPolicy")
         if self.is_block or self.read_only or policy == "None" or Can.VOLUME_MOUNT_GROUP in offer.abilities:
             return None
@@ -125,7 +125,7 @@ class Use:
         return pb.VolumeCapability(access_mode=mode, mount=mount)
 
     async def to_stage(self, place: Place, offer: Offer) -> pb.NodeStageVolumeRequest:
-        """Raises CsiError."""
+        """Build the NodeStageVolume request. Raises CsiError if its Secret cannot be read."""
         return pb.NodeStageVolumeRequest(
             volume_id=place.handle,
             publish_context=offer.publish_context,
@@ -136,7 +136,7 @@ class Use:
         )
 
     async def to_publish(self, place: Place, staging: str, offer: Offer) -> pb.NodePublishVolumeRequest:
-        """Raises CsiError."""
+        """Build the NodePublishVolume request. Raises CsiError if its Secret or tokens cannot be fetched."""
         secrets, context = await self.secrets("nodePublishSecretRef"), dict(self.source.get("volumeAttributes") or {})
         if offer.spec.get("podInfoOnMount"):
             context |= self._pod_info()
@@ -155,7 +155,7 @@ class Use:
         )
 
     async def secrets(self, field: str) -> dict[str, str]:
-        """Of the Secret that a field of the source names, if any. Raises CsiError."""
+        """Return the data of the Secret that the source's `field` refers to, if any. Raises CsiError on failure."""
         reference = self.source.get(field)
         if not reference:
             return {}

@@ -1,7 +1,7 @@
-"""Takes and removes the snapshots of this node's volumes: for local-path what csi-snapshotter is for a CSI driver.
+"""Creates and deletes snapshots of this node's local-path volumes, as csi-snapshotter does for a CSI driver.
 
-A node sees the VolumeSnapshotContents that are labelled with it, and writes nothing but their status. That has a
-`snapshotHandle` for as long as anything may be on the disk, and the control plane keeps the content that long.
+A node sees the VolumeSnapshotContents labelled with its name, and writes only their status. The status has a
+`snapshotHandle` while any data may be on disk, and the control plane keeps the content for that long.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ from argosy.work_queue import WorkQueue, run_workers
 log = logs.get("node_agent.volumes.local.contents")
 
 RETRY_S: Final = 1.0
-"""The first pause after a failure: each try may stop a database for a moment."""
+"""The initial backoff. It is long because each attempt may briefly freeze a database."""
 
 Original = Callable[[str], tuple[JsonObject, str]]
-"""A bound volume of this node and its folder, by the volume's name. Raises OSError."""
+"""Returns a bound volume of this node and its directory, given its name. Raises OSError if there is none."""
 
 
 class Contents:
-    """`run()` serves them until it is cancelled."""
+    """Reconciles this node's VolumeSnapshotContents until `run()` is cancelled."""
 
     def __init__(
         self, node: str, copier: Copier, original: Original, host: Host, client: Client, events: EventRecorder
@@ -44,7 +44,9 @@ class Contents:
         self._cache.add_handler(added=lambda content: self._queue.add(meta.name(content)), updated=self._changed)
 
     def _changed(self, old: JsonObject, new: JsonObject) -> None:
-        """Not for a new status: after an error that this node reports it would try again without a pause."""
+        """Enqueue a content unless its status changed, since our own error report would cause a retry without
+        backoff.
+        """
         if meta.status(old) == meta.status(new) or snapshots.is_released(new):
             self._queue.add(meta.name(new))
 
@@ -54,7 +56,7 @@ class Contents:
             group.create_task(run_workers(self._queue, self._reconcile, count=1, name="local snapshots"))
 
     def folder(self, name: str, snapshot_key: str) -> str:
-        """Of the content of that name, if it is that snapshot's and can be restored. Raises OSError."""
+        """Return the named content's directory. Raises OSError unless it is ready and belongs to that snapshot."""
         content = self._cache.get(name) or {}
         if snapshots.snapshot_key(content) != snapshot_key or not snapshots.is_ready(content):
             raise FileNotFoundError(f"snapshot {snapshot_key} is not on node {self._node}")
@@ -64,7 +66,7 @@ class Contents:
         return snapshots.handle(content).partition("/")[2] or f"snapshot-{meta.uid(content)}"
 
     async def _reconcile(self, key: str) -> float | None:
-        """Raises ApiError and OSError, to be tried again."""
+        """Create or delete one content's snapshot. Raises ApiError or OSError to be retried."""
         content = self._cache.get(key)
         if content is None or not snapshots.is_local(content):
             return None
@@ -86,13 +88,13 @@ class Contents:
         made_ns = self._copier.made_ns(path)
         if made_ns is None:
             if snapshots.source(content, "snapshotHandle") or "creationTime" in status:
-                # Taken anew it would be of another moment.
+                # Taking it again would capture a different point in time.
                 message = f"The snapshot's data are not on node {self._node}: there is no folder {path}"
                 await self._fail(content, "SnapshotContentCheckandUpdateFailed", message)
                 return
             volume, source = self._original(snapshots.source(content, "volumeHandle"))
             begun = {"snapshotHandle": handle, "readyToUse": False, "restoreSize": storage.volume_bytes(volume)}
-            # By its version: a content that is being deleted meanwhile would leave the copy behind.
+            # Require this version, or a concurrent deletion of the content would orphan the copy.
             await self._write(content, begun, resourceVersion=meta.resource_version(content))
             await self._copier.copy(source, path, storage.volume_claim(volume))
             log.info("snapshot taken", content=meta.name(content), path=path)

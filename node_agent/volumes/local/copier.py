@@ -1,8 +1,8 @@
-"""Makes copies of this node's volumes and snapshots: whole or not at all, and beside the event loop.
+"""Copies this node's volumes and snapshots atomically, off the event loop.
 
-ROOT/pvc-UID_NAMESPACE_NAME     a volume
-ROOT/snapshots/snapshot-UID     a snapshot, which nobody but root can reach
-ROOT/unfinished                 what is being copied or removed; there is none between two jobs
+- `ROOT/pvc-UID_NAMESPACE_NAME`: a volume
+- `ROOT/snapshots/snapshot-UID`: a snapshot, accessible only to root
+- `ROOT/unfinished`: the tree being copied or removed, which exists only during a job
 """
 
 from __future__ import annotations
@@ -22,23 +22,23 @@ from argosy.node_agent.volumes.local.tree_copy import TreeCopy
 log = logs.get("node_agent.volumes.local.copier")
 
 Aside = Callable[[Callable[[], None]], Awaitable[None]]
-"""Does what may take long, such as removing a million files, beside the event loop."""
+"""Runs slow work, such as removing a million files, off the event loop."""
 MAX_PAUSE_S: Final = 300.0
 _SNAPSHOT: Final = re.compile(r"snapshot-[\w-]+")
 
 
 class Copier:
-    """One job at a time. All methods raise OSError."""
+    """Runs one copy or removal at a time. All methods raise OSError on failure."""
 
     def __init__(self, root: str, freezer: Freezer, aside: Aside = asyncio.to_thread) -> None:
         self._root, self._freezer, self._aside = root, freezer, aside
         self._work = f"{root}/unfinished"
         self._turn = asyncio.Lock()
         self.reading = ""
-        """The folder that is being copied."""
+        """The directory that is being copied."""
 
     async def recover(self) -> None:
-        """Undo what an agent that died in a copy has left."""
+        """Clean up after a kubelet that died during a copy."""
         async with self._turn:
             if self.made_ns(self._work) is not None:
                 log.warning("a copy was interrupted, it is begun anew")
@@ -51,14 +51,16 @@ class Copier:
         return f"{self._root}/snapshots/{name}"
 
     def made_ns(self, path: str) -> int | None:
-        """When a copy got its name; None where there is none."""
+        """Return when a finished copy was renamed into place, or None if it does not exist."""
         try:
             return os.lstat(path).st_ctime_ns
         except FileNotFoundError:
             return None
 
     async def copy(self, source: str, target: str, claim_key: str = "") -> None:
-        """A target that is there is a whole copy, and stays. `claim_key`: whose pods may be writing to the source."""
+        """Copy `source` unless `target` exists, which means it is complete. Pods using the PVC `claim_key` are
+        frozen.
+        """
         async with self._turn:
             if self.made_ns(target) is not None:
                 return
@@ -80,7 +82,7 @@ class Copier:
             await self._aside(self._clear)
 
     async def remove_snapshot(self, name: str) -> None:
-        """It loses its name first: half of it must not pass for a snapshot."""
+        """Remove a snapshot. It is renamed first, so that a half-deleted one is never taken for complete."""
         path = self.snapshot_path(name)
 
         def remove() -> None:

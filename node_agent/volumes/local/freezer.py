@@ -1,6 +1,6 @@
-"""Stops the pods that use a claim for as long as its volume is copied, so that the copy is of one moment.
+"""Freezes the pods that use a PVC while its volume is copied, so that the copy is a point-in-time one.
 
-Their processes notice nothing but the time, and their probes do not count meanwhile.
+Their processes notice only the elapsed time, and their probes are suspended.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 
 FREEZE_S: Final = 30.0
-"""A process that waits for a disk freezes once that has answered."""
+"""The timeout for freezing. A process waiting for disk I/O freezes only once that completes."""
 POLL_S: Final = 0.005
 
 
@@ -40,17 +40,19 @@ _V1: Final = _Interface("freezer.state", "FROZEN", "THAWED", "freezer.state", "F
 @dataclass(frozen=True)
 class Freezer:
     pods: Callable[[], Iterable[JsonObject]]
-    """The node's."""
+    """Returns the node's pods."""
     group_uids: Callable[[], Iterable[str]]
-    """Of the pods that have cgroups."""
+    """Returns the UIDs of the pods that have cgroups."""
     groups: Callable[[str], list[str]]
-    """A pod's cgroups in every hierarchy, by its uid."""
+    """Returns a pod's cgroups in every hierarchy, given its UID."""
     excuse: Callable[[str], AbstractContextManager[None]]
-    """Keeps a pod's probes from counting."""
+    """Returns a context manager that suspends a pod's probes."""
 
     @contextlib.asynccontextmanager
     async def users_frozen(self, claim_key: str) -> AsyncIterator[None]:
-        """Raises OSError, also at the end where a pod has begun meanwhile and may have written."""
+        """Freeze the PVC's pods within the block. Raises OSError on failure, or on exit if a new pod may have
+        written.
+        """
         users = self._users(claim_key)
         with contextlib.ExitStack() as stack:
             for uid, (folder, interface) in users.items():
@@ -68,7 +70,7 @@ class Freezer:
                 raise OSError(errno.EAGAIN, f"a pod began to use {claim_key} during the copy")
 
     def thaw_all(self) -> None:
-        """What an agent that died has left frozen. Raises OSError."""
+        """Thaw all pods, in case a kubelet died while they were frozen. Raises OSError on failure."""
         for uid in self.group_uids():
             for folder in self.groups(uid):
                 for interface in (_V2, _V1):
@@ -76,7 +78,7 @@ class Freezer:
                         _write(folder, interface.switch, interface.thawed)
 
     def _users(self, claim_key: str) -> dict[str, tuple[str, _Interface]]:
-        """By uid, the group to freeze of each that has processes."""
+        """Return the cgroup to freeze, by UID, for each of the PVC's pods that has processes."""
         space, name = meta.split_key(claim_key)
         uids = [
             meta.uid(pod)
@@ -87,7 +89,7 @@ class Freezer:
 
 
 def _freezable(folders: list[str]) -> tuple[str, _Interface] | None:
-    """Version 2 where the runtime uses both: what version 1 has frozen cannot even be killed. Raises OSError."""
+    """Return the cgroup to freeze, preferring v2, as v1-frozen processes cannot be killed. May raise OSError."""
     used = [folder for folder in folders if _has_processes(folder)]
     for interface in (_V2, _V1):
         for folder in used:
@@ -108,7 +110,7 @@ def _is_frozen(folder: str, interface: _Interface) -> bool:
 
 
 def _read(folder: str, name: str) -> str:
-    """Empty once the group is gone."""
+    """Return a cgroup file's content, or "" if the cgroup is gone."""
     with contextlib.suppress(OSError), open(f"{folder}/{name}", encoding="ascii") as file:
         return file.read()
     return ""

@@ -1,11 +1,12 @@
-"""Copies a folder that is being written to, so that its writers need to stand still for a moment only.
+"""Copies a directory that is being written to, so that its writers need to pause only briefly.
 
-    copy = TreeCopy(source, work); copy.read_ahead(); <the writers stop>; copy.build(); <they go on>; copy.commit(to)
+Create `TreeCopy(source, work)` and call `read_ahead()`, then `build()` while the writers are paused, then
+`commit(to)`.
 
-Files are copied into a pool, where each is named after its inode. `build` makes the tree of hard links into the pool,
-and copies anew only what has changed since `read_ahead` began. A file with several names is one inode, so it stays
-one file. Everything is opened relative to its folder and without following links, which pods may swap in at any time.
-All of it blocks: it runs in a thread.
+Files are copied into a pool and named after their inodes. `build` creates the tree from hard links into the pool, and
+recopies only what has changed since `read_ahead` began. Hard-linked files share an inode and so stay linked.
+Everything is opened relative to its directory without following symlinks, which pods may swap in at any time. All
+methods block, so run them in a thread.
 """
 
 from __future__ import annotations
@@ -25,26 +26,26 @@ FICLONE: Final = 0x40049409
 CHUNK_BYTES: Final = 16 << 20
 MAX_DEPTH: Final = 200
 SETTLED_NS: Final = 2 * 10**9
-"""A file that changed this shortly before it was read may change again within one tick of the file system's clock."""
+"""A file changed this recently could change again within one timestamp tick, so it is not read ahead."""
 SPARE_BYTES: Final = 1 << 30
-"""What a copy leaves of the disk, or a twentieth of a small one: on a full disk the original's writers would fail."""
+"""The space that a copy leaves free, or 5 % of a small disk, since a full disk would fail the source's writers."""
 
 
 class TreeCopy:
-    """All methods raise OSError."""
+    """One directory copy. All methods raise OSError on failure."""
 
     def __init__(self, source: str, work: str) -> None:
-        """`work` is a folder to be made on the target's file system; whoever copies removes it afterwards."""
+        """Prepare the copy. `work` is a scratch directory on the target's filesystem, which the caller removes."""
         self._source, self._work = source, work
         self._pool, self._tree = f"{work}/pool", f"{work}/tree"
         self._good_before_ns = 0
-        """What is in the pool is still good if its original has not changed since."""
+        """A pooled file is still valid if its original has not changed since this time."""
         self._renewed: set[str] = set()
-        """Files of several names that `build` has copied."""
+        """The hard-linked files that `build` has already recopied."""
         self._is_stopped = False
 
     def stop(self) -> None:
-        """From another thread: what runs fails soon."""
+        """Make the running operation fail soon. Call it from another thread."""
         self._is_stopped = True
 
     def read_ahead(self) -> None:
@@ -57,20 +58,20 @@ class TreeCopy:
             self._fill(root, 0)
 
     def build(self) -> None:
-        """Make the tree; nobody may write to the source meanwhile."""
+        """Build the tree. The source must not be written meanwhile."""
         os.makedirs(self._pool, mode=0o700, exist_ok=True)
         with opened(self._source, HANDLE | os.O_DIRECTORY) as root, opened(self._work, os.O_RDONLY) as work:
             self._build(root, os.path.basename(self._tree), work, 0)
 
     def commit(self, target: str) -> None:
-        """The tree gets its name once all of it is on disk, so what has that name is whole, also after a crash."""
+        """Sync the tree to disk, then rename it, so that `target` is complete even after a crash."""
         _sync_file_system(self._work)
         os.rename(self._tree, target)
         with opened(os.path.dirname(target), os.O_RDONLY) as folder:
             os.fsync(folder)
 
     def _entries(self, folder: int, depth: int) -> Iterator[tuple[str, int, os.stat_result]]:
-        """Name, descriptor and status of each; what vanishes meanwhile is passed over."""
+        """Yield each entry's name, descriptor and stat result, skipping those that vanish."""
         if depth > MAX_DEPTH:
             raise OSError(errno.ELOOP, f"folders are nested more than {MAX_DEPTH} deep")
         for entry in entries(folder):
@@ -93,11 +94,11 @@ class TreeCopy:
                     self._build(descriptor, entry, made, depth + 1)
                 else:
                     os.link(self._current(descriptor, status), entry, dst_dir_fd=made, follow_symlinks=False)
-            # Last, or what is made in it would inherit its default ACL and change its times.
+            # Do this last, or new entries would inherit its default ACL and change its times.
             _copy_attributes(folder, os.fstat(folder), path_of(made), follow=True)
 
     def _current(self, descriptor: int, status: os.stat_result) -> str:
-        """Where the pool has a file as it is now."""
+        """Return the pool's path for a file, recopying it if it has changed."""
         pooled = self._pooled(status)
         if pooled in self._renewed:
             return pooled
@@ -114,7 +115,7 @@ class TreeCopy:
         return f"{self._pool}/{status.st_dev}-{status.st_ino}"
 
     def _copy(self, descriptor: int, status: os.stat_result) -> None:
-        """Anything but a folder, into the pool. Pipes, sockets and devices are made anew, never opened."""
+        """Copy a non-directory into the pool. Pipes, sockets and devices are recreated, never opened."""
         target = self._pooled(status)
         if stat.S_ISLNK(status.st_mode):
             os.symlink(os.readlink("", dir_fd=descriptor), target)
@@ -149,7 +150,7 @@ class TreeCopy:
 
 
 def _copy_attributes(original: int, status: os.stat_result, target: str, *, follow: bool) -> None:
-    """The owner comes first: changing it clears set-user-ID bits and capabilities."""
+    """Copy the attributes, starting with the owner, because changing it clears setuid bits and capabilities."""
     os.chown(target, status.st_uid, status.st_gid, follow_symlinks=follow)
     for name, value in extended_attributes(original).items():
         os.setxattr(target, name, value, follow_symlinks=follow)
