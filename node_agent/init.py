@@ -70,8 +70,7 @@ class Forked(BaseException):
 
 @dataclass
 class Init:
-    """The supervisor loop: starts services that are due, reaps children, and waits for a signal or the next
-    deadline."""
+    """The supervisor loop: starts due services, reaps children, and waits for a signal or the next deadline."""
 
     services: list[Service]
     environment: dict[str, str]

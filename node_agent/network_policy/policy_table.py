@@ -116,8 +116,7 @@ class PolicyTableState:
         """A cache of the names and rules of the chains in use, which are slow to build."""
 
     def change(self, wanted: DesiredRules) -> list[str]:
-        """Return the statements that reach `wanted`, ordered so that sets and chains exist while they are
-        referenced."""
+        """Return the statements that reach `wanted`, ordered so that no set or chain is missing while in use."""
         new, changed, gone = self._change_sets(wanted.sets)
         maps, chains = self._maps_of(wanted)
         lines = new + changed

@@ -205,8 +205,7 @@ def _trouble(
 
 
 def _init_step(pod: JsonObject, seen: PodState, health: ContainerHealth, inits: list[JsonObject]) -> PodActions:
-    """Return the next step of the init sequence, which waits for each container to complete, or a sidecar to
-    start."""
+    """Return the next init step. Each init container must complete first, or, if it is a sidecar, start."""
     begun = is_initialized(pod, seen)
     kill: list[Kill] = []
     start: list[JsonObject] = []

@@ -115,8 +115,7 @@ class Stopper:
         message: str = "",
         after: Sequence[asyncio.Event] = (),
     ) -> None:
-        """Run the preStop hook, wait for the events in `after`, then stop the container, all within the grace
-        period."""
+        """Run the preStop hook, wait for the `after` events, then stop the container, within the grace period."""
         container = find_container(pod, status.name)
         path = field_path(pod, container) if container else ""
         text = message or f"Stopping container {status.name}"

@@ -151,8 +151,7 @@ class Starter:
     async def _launch(
         self, pod: JsonObject, config: rt.ContainerConfig, sandbox_id: str, sandbox: rt.SandboxConfig, path: str
     ) -> str:
-        """Create and start a container even if the sync is cancelled, so that it can be stopped by a signal as
-        usual."""
+        """Create and start a container even if the sync is cancelled, so that a signal can stop it as usual."""
         runtime, step = self._context.runtime, "CreateContainerError"
         try:
             container_id = await runtime.create_container(sandbox_id, config, sandbox)

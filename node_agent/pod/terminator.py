@@ -80,8 +80,7 @@ class PodTerminator:
         local.neighbours.retry_resizes()
 
     async def end_with_node(self, seen: PodState, stop: shutdown.NodeStop) -> None:
-        """Stop the pod for a node shutdown and wait for its status to be written, since the kubelet is about to
-        exit."""
+        """Stop the pod for a node shutdown, and wait until its status is written before the kubelet exits."""
         local = self._local
         if local.stage is Stage.NEW:
             return

@@ -41,8 +41,7 @@ def _amounts(holder: JsonObject) -> dict[int, int]:
 def container_limits(
     pod: JsonObject, container: JsonObject, allocatable: Mapping[str, str]
 ) -> tuple[tuple[str, int], ...]:
-    """Return (kernel name, limit in bytes) for each page size on the node: the container's, else the pod's, else
-    0."""
+    """Return (kernel name, bytes) for each page size on the node: the container's limit, the pod's, or 0."""
     asked = {**_amounts(meta.spec(pod)), **_amounts(container)}
     sizes = [size for name, text in allocatable.items() if (size := page_bytes(name)) and quantity.value(text)]
     return tuple((kernel_name(size), asked.get(size, 0)) for size in sizes)

@@ -1,5 +1,4 @@
-"""Assigns a pod's devices, CPUs and memory per container, aligned by the topology manager, and counts the
-outcomes."""
+"""Assigns each container's devices, CPUs and memory, aligned by the topology manager, and counts the outcomes."""
 
 from __future__ import annotations
 

@@ -1,5 +1,4 @@
-"""Node-wide registry credentials from Docker's config.json in the kubelet's root directory, as upstream reads
-them."""
+"""Reads node-wide registry credentials from Docker's config.json in the kubelet's root directory."""
 
 from __future__ import annotations
 

@@ -124,8 +124,7 @@ class StaticPods:
                 self._manager.end_orphan(sandbox)
 
     def _is_free(self, pod: JsonObject) -> bool:
-        """Return whether the pod can start: no worker has its UID, and no terminating pod has its name or host
-        ports."""
+        """Return whether no worker has the pod's UID, and no terminating pod has its name or host ports."""
         workers = self._manager.workers
         ending = [
             worker.pod
