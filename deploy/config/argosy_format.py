@@ -22,7 +22,7 @@ LEAST_CPUS: Final = 0.1
 _SIZE: Final = Text(check=checks.size, example="quantity")
 _PORT: Final = Number(1, 65535)
 _SUBNET: Final = Text(check=checks.subnets, example="CIDR[,CIDR]")
-_MAPPING: Final = Text(check=port_mapping.parse, example="[ADDRESS:]PORT:NODE_PORT[/udp][@NODE]")
+_MAPPING: Final = Text(check=port_mapping.parse)
 _LABELS: Final = Table(Text(check=checks.label_value), checks.label_key)
 _TAINTS: Final = Many(Text(check=checks.taint, example="KEY=VALUE:EFFECT"))
 _SECONDS: Final = Number(0, 86400 * 365, whole=False)
@@ -111,7 +111,7 @@ CLUSTER: Final = Record(
         Field("snapshots", Boolean(), "Enable VolumeSnapshots.", "false", "--snapshots"),
         Field("ingress", Boolean(), "Run the ingress controller.", "false", "--ingress"),
         Field("ingressPort", _PORT, "Host port for ingress HTTP.", "", "--ingress-port"),
-        Field("ports", Many(_MAPPING), "Host ports forwarded to nodes.", flag="--publish"),
+        Field("ports", Many(_MAPPING), "Forwards `[ADDRESS:]PORT:NODE_PORT[/udp][@NODE]`.", flag="--publish"),
         Field("registries", REGISTRIES, "Same format as k3s' `registries.yaml`.", flag="--registries"),
         Field("localRegistry", Boolean(), "Run a local registry.", "false", "--local-registry"),
         Field("localRegistryPort", _PORT, "Local registry port.", "5001", "--local-registry-port"),
