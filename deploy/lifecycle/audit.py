@@ -1,7 +1,7 @@
-"""The audit log of a cluster on this machine: a policy given to `argosy up` becomes flags of its API servers.
+"""Turns the audit policy given to `argosy up` into flags for the cluster's API servers.
 
-The policy is copied to the cluster's state, so that the cluster starts again without the file that was given. Each
-API server has a log of its own beside its other one.
+The policy is copied into the cluster's state, so a restart does not need the original. Each API server writes its own
+audit log next to its regular log.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ FILE_MB: Final = 50
 
 
 def install(file: str, layout: Layout, config: ClusterConfig) -> ClusterConfig:
-    """The configuration of a new cluster with the policy in `file`; as it is without one.
+    """Install the policy in `file`, if any, and return the configuration with audit flags.
 
-    Raises ValueError for a policy that is bad or not there, OSError.
+    Raises ValueError if the policy is invalid or missing, or OSError.
     """
     if not file:
         return config
     text = _read(file)
-    # As a process, for the API server's modules are not ours to import.
+    # Validate in a subprocess, because this package must not import the API server.
     check = [sys.executable, "-m", "argosy.control_plane.apiserver.audit", file]
     done = subprocess.run(check, capture_output=True, text=True, check=False)
     if done.returncode:
@@ -45,7 +45,7 @@ def install(file: str, layout: Layout, config: ClusterConfig) -> ClusterConfig:
 
 
 def _read(file: str) -> bytes:
-    """Raises ValueError."""
+    """Read the policy file. Raises ValueError if it is unreadable."""
     try:
         return Path(file).read_bytes()
     except OSError as error:
@@ -53,7 +53,7 @@ def _read(file: str) -> bytes:
 
 
 def check_same(file: str, layout: Layout) -> None:
-    """Raises ValueError when somebody gives a policy, and the cluster that is there has another, or none."""
+    """Raise ValueError if a policy is given and the existing cluster has a different one or none."""
     there = Path(_policy(layout))
     if file and (not there.exists() or there.read_bytes() != _read(file)):
         raise ValueError(f"cluster {layout.name!r} is there with another audit policy or none; {anew(layout.name)}")

@@ -1,7 +1,7 @@
-"""From started processes to a usable cluster: waits for the API and the nodes, and puts the cluster's own objects in.
+"""Finishes a cluster's startup: waits for the API and the nodes, and creates the cluster's built-in objects.
 
-Used by `argosy up`, `argosy server` and `argosy join`. Where the control plane is, it speaks gRPC through the Unix
-socket on the host, as the administrator; on a machine that joined, over the network, as its node.
+Used by `argosy up`, `argosy server` and `argosy join`. On a control plane it uses gRPC over the local Unix socket as
+the administrator. On a joined machine it connects over the network as the node.
 """
 
 from __future__ import annotations
@@ -42,9 +42,9 @@ from argosy.wire.rpc import Tls
 
 POLL_S: Final = 0.05
 GIVEN_LABELS: Final = "argosy.dev/labels"
-"""An annotation of nodes: the labels that they last had from the configuration."""
+"""The Node annotation that records the labels last applied from the configuration."""
 _PLACES: Final = ("Service", "Endpoints", "EndpointSlice")
-"""Kinds that say where a process is. A cluster that was restored has them of the one that it was."""
+"""The kinds that hold a process's address, which is stale in a restored cluster."""
 T = TypeVar("T")
 
 
@@ -53,7 +53,7 @@ class NotUp(UserError):
 
 
 def client(layout: Layout, config: ClusterConfig) -> Client:
-    """A client of the cluster. Use it within one event loop and close it. Raises OSError."""
+    """Return an API client, which must be used in one event loop and closed. Raises OSError."""
     pki = layout.pki
     if config.has_control_plane:
         tls = Tls.load(f"{pki}/ca.crt", f"{pki}/admin.crt", f"{pki}/admin.key", "localhost")
@@ -88,11 +88,11 @@ async def until(attempt: Callable[[], Awaitable[T | None]], what: str, timeout_s
 
 
 async def wait_api(api: Client, sockets: Sequence[str], timeout_s: float) -> None:
-    """Until the API server answers, on one of these, with the namespaces that every cluster has."""
+    """Wait until an API server responds on one of these sockets and the standard namespaces exist."""
 
     async def attempt() -> bool | None:
         if not any(map(os.path.exists, sockets)):
-            return None  # a call that fails would only delay the next
+            return None  # a failed call would only delay the next attempt
         found = {item["metadata"]["name"] for item in (await api.namespaces.list()).items}
         return True if {"default", "kube-system"} <= found else None
 
@@ -102,9 +102,9 @@ async def wait_api(api: Client, sockets: Sequence[str], timeout_s: float) -> Non
 async def wait_nodes(
     api: Client, names: Sequence[str], timeout_s: float, over: Collection[str] = (), *, own_cni: bool = True
 ) -> None:
-    """Until every node of `names` is Ready, and pods may go there; without `own_cni`, or lacks only its network.
+    """Wait until the named nodes are Ready and schedulable or, without `own_cni`, lack only their CNI.
 
-    Of a node that is started again, `over` has what `boot_id` gave before: the API says it was Ready until it speaks.
+    `over` holds the previous boot IDs of restarted nodes, whose Ready condition is stale until they report again.
     """
 
     def is_open(node: JsonObject) -> bool:
@@ -127,9 +127,10 @@ async def wait_nodes(
 
 
 async def _nodes_that(check: Callable[[JsonObject], bool], api: Client, labels: str) -> AsyncIterator[set[str]]:
-    """Their names after each change. They are followed: a list of thousands is not to be asked for again and again.
+    """Watch the nodes, and yield the names of those that pass `check` after each change. Raises ApiError.
 
-    Raises ApiError."""
+    A watch avoids listing thousands of nodes repeatedly.
+    """
     found: set[str] = set()
     async for event in api.nodes.follow(labels=labels):
         if event.type is not EventType.DELETED and check(event.object):
@@ -140,14 +141,14 @@ async def _nodes_that(check: Callable[[JsonObject], bool], api: Client, labels: 
 
 
 def boot_id(node: JsonObject) -> str:
-    """Differs after every start of a node; empty before its first."""
+    """Return a node's boot ID, which changes at every boot and is empty before the first."""
     return str((node.get("status", {}).get("nodeInfo") or {}).get("bootID", ""))
 
 
 async def ensure_labels(api: Client, config: ClusterConfig) -> None:
-    """Labels that the configuration gives nodes; those that it gave before and gives no more go. Raises ApiError.
+    """Apply the configuration's node labels, and remove those that it no longer lists. Raises ApiError.
 
-    What somebody changed since is left as it is: only what is new in the configuration is written.
+    Only changes to the configuration are written, so users' edits are preserved.
     """
     wanted = {
         node.name: dict(label.split("=", 1) for label in node.labels) for node in config.nodes if not node.group
@@ -165,7 +166,7 @@ async def ensure_labels(api: Client, config: ClusterConfig) -> None:
 
 
 async def wait_hollow_nodes(api: Client, count: int, timeout_s: float) -> None:
-    """Until so many are Ready."""
+    """Wait until `count` hollow nodes are Ready."""
     ready: set[str] = set()
     timeout_s = time_limits.step_s(timeout_s)
     try:
@@ -178,19 +179,18 @@ async def wait_hollow_nodes(api: Client, count: int, timeout_s: float) -> None:
 
 
 def _is_lost(node: JsonObject) -> bool:
-    """Whether the controller that noticed so has not yet noticed that it is there."""
+    """Return whether the node still has a taint from when it was considered lost."""
     return any(taint.get("key") in taints.LOST for taint in node["spec"].get("taints") or ())
 
 
 def is_ready(obj: JsonObject) -> bool:
-    """Whether an object's Ready condition is True."""
+    """Return whether an object's Ready condition is True."""
     conditions = obj.get("status", {}).get("conditions") or []
     return any(item["type"] == "Ready" and item["status"] == "True" for item in conditions)
 
 
 async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, timeout_s: float = 30.0) -> None:
-    """The cluster's own objects: the DNS service, whose server runs beside the API server; and what machines that
-    join need, where they can."""
+    """Create the built-in objects for DNS and the add-ons, and those that joining machines need."""
     topology = topology_of(layout, config)
     wanted = dns_objects(topology.dns, config.cluster_dns) if topology.dns is not None else []
     if topology.dns is not None:
@@ -218,7 +218,7 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
         wanted += cluster_info.rules()
     making = []
     for group, version, plural, obj in wanted:
-        # Of several control planes, `argosy.deploy.failover` says which serve.
+        # With several control planes, `argosy.deploy.failover` maintains the endpoints.
         make = partial(_create, api.resource(group, version, plural), obj, corrects=config.endpoint is None)
         making.append(until(make, f"{obj['kind']} {obj['metadata']['name']} cannot be made", timeout_s))
     making.append(until(partial(_withdraw, api, OLDER_AGENTS), "a right of older agents stays", timeout_s))
@@ -243,8 +243,10 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
 
 
 async def _withdraw(api: Client, binding: str) -> bool:
-    """Every agent on this machine is of this release by now; those that joined have rights of their own
-    (`cluster_info.rules`). Raises ApiError."""
+    """Delete the ClusterRoleBinding that older kubelets needed. Raises ApiError.
+
+    All local kubelets are upgraded by now, and joined ones have their own permissions (`cluster_info.rules`).
+    """
     try:
         await api.clusterrolebindings.delete(binding)
     except ApiError as error:
@@ -254,7 +256,7 @@ async def _withdraw(api: Client, binding: str) -> bool:
 
 
 async def _withdraw_metrics(api: Client, authority: str) -> bool:
-    """What stood in the way of charts that bring the same. Raises ApiError."""
+    """Delete earlier releases' metrics objects, which conflict with Helm charts. Raises ApiError."""
     for group, version, plural, name, namespace in addon_objects.OLDER_METRICS:
         resource = api.resource(group, version, plural)
         try:
@@ -267,7 +269,7 @@ async def _withdraw_metrics(api: Client, authority: str) -> bool:
 
 
 async def _publish(api: Client, info: ClusterInfo) -> bool:
-    """Raises ApiError."""
+    """Create or update the ConfigMap that joining machines read. Raises ApiError."""
     resource, obj = api.configmaps, cluster_info.config_map(info)
     await _create(resource, obj)
     found = await resource.get(cluster_info.NAME, namespace=cluster_info.NAMESPACE)
@@ -277,8 +279,7 @@ async def _publish(api: Client, info: ClusterInfo) -> bool:
 
 
 async def _create(resource: sdk.Resource, obj: JsonObject, *, corrects: bool = True) -> bool:
-    """Create it, or correct one that is there: it may say where things were in the cluster that a backup is of, or in
-    an earlier release. Raises ApiError."""
+    """Create an object, or fix stale addresses left by a restore or an earlier release. Raises ApiError."""
     try:
         await resource.create(obj)
     except ApiError as error:
@@ -292,8 +293,10 @@ async def _create(resource: sdk.Resource, obj: JsonObject, *, corrects: bool = T
 
 
 def correct(found: JsonObject, wanted: JsonObject) -> bool:
-    """Whether that changes it: ports that it lacks, and addresses. What somebody made of it, or put in its place,
-    stays."""
+    """Update the ports and addresses of `found`, and return whether it changed.
+
+    A user's replacement is left alone.
+    """
     labels = meta.labels(found)
     if any(labels.get(name) != value for name, value in meta.labels(wanted).items()):
         return False
@@ -311,7 +314,7 @@ def correct(found: JsonObject, wanted: JsonObject) -> bool:
 
 
 def add_ports(found: JsonObject, wanted: JsonObject) -> None:
-    """Those that it lacks, unless theirs is taken."""
+    """Add the missing ports to `found`, except those whose name or number is taken."""
     ports = _ports(found)
     names = {port.get("name") for port in ports}
     taken = {(port.get("protocol"), port.get("port")) for port in ports}
@@ -322,7 +325,7 @@ def add_ports(found: JsonObject, wanted: JsonObject) -> None:
 
 
 def _ports(obj: JsonObject) -> list[JsonObject]:
-    """Of a Service, Endpoints or EndpointSlice, to be changed in place."""
+    """Return the mutable port list of a Service, Endpoints or EndpointSlice."""
     match obj["kind"]:
         case "Service":
             holder = obj["spec"]
@@ -335,9 +338,9 @@ def _ports(obj: JsonObject) -> list[JsonObject]:
 
 
 def dns_objects(dns: DnsPlace, address: str, servers: Sequence[str] = ()) -> list[Resource]:
-    """Service, Endpoints and EndpointSlice `kube-dns`; the Service has no selector, as no pod serves it.
+    """Return the `kube-dns` Service, Endpoints and EndpointSlice. There is no selector, as no pod serves DNS.
 
-    `servers` are the addresses of all that listen as `dns` does, where there are several.
+    `servers` lists the addresses of all DNS servers if there are several.
     """
     servers = servers or (dns.ip,)
     ready = {"ready": True, "serving": True, "terminating": False}
@@ -393,7 +396,7 @@ def dns_objects(dns: DnsPlace, address: str, servers: Sequence[str] = ()) -> lis
 
 
 async def delete_node(api: Client, name: str) -> None:
-    """Forget a Node object; one that is not there is fine. Raises ApiError."""
+    """Delete a Node object if it exists. Raises ApiError."""
     try:
         await api.nodes.delete(name)
     except ApiError as error:

@@ -1,7 +1,7 @@
-"""Removes a cluster to the last trace but its logs, whatever state it is in and whoever of it has died.
+"""Removes everything of a cluster except its logs, whatever state it is in.
 
-Nothing here relies on the supervisor or on files being whole: processes are found by what they are in (namespaces,
-control groups), what they are (command line, where they log to) and what was written down.
+It relies neither on the supervisor nor on intact files. Processes are found by their namespaces and cgroups, by their
+command lines, and from the supervisor's records.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from argosy.files import atomic_file
 
 KILL_TIMEOUT_S = 10.0
 REMOVED = "removed"
-"""A file beside the logs of a cluster that is gone."""
+"""The marker file in the log directory of a removed cluster."""
 
 
 class CleanupError(UserError):
@@ -32,7 +32,7 @@ class CleanupError(UserError):
 
 
 def processes(layout: Layout) -> list[int]:
-    """Every process of a cluster that runs now."""
+    """Return the PIDs of all of a cluster's running processes."""
     if os.geteuid() != 0:
         return _own_processes(layout)
     namespaces = set()
@@ -53,7 +53,7 @@ def disown(layout: Layout) -> None:
 
 
 def remove(layout: Layout) -> None:
-    """Kill what runs, then remove namespaces, control groups, mounts and files. Raises CleanupError."""
+    """Kill the processes, then remove namespaces, cgroups, mounts and files. Raises CleanupError."""
     disown(layout)
 
     def gone() -> bool:
@@ -91,7 +91,7 @@ def _mark_logs(layout: Layout) -> None:
 
 
 def _own_processes(layout: Layout) -> list[int]:
-    """Of a user who is not root: a cluster is one process then. Root may have one of the same name."""
+    """Return the process of a non-root user's cluster, found by its log path as root may use the same name."""
     return [
         int(entry)
         for entry in os.listdir("/proc")
@@ -100,7 +100,7 @@ def _own_processes(layout: Layout) -> list[int]:
 
 
 def _remove_surroundings(layout: Layout) -> None:
-    """Network, control groups and mounts. Raises CleanupError."""
+    """Remove the cluster's network, cgroups and mounts. Raises CleanupError."""
     for network in every_network(layout):
         try:
             network.remove()
@@ -116,13 +116,13 @@ def _remove_surroundings(layout: Layout) -> None:
 
 
 def forget_logs(layout: Layout) -> None:
-    """Those of a cluster that was removed are kept until another gets its name."""
+    """Delete the logs of a removed cluster, which are kept until its name is reused."""
     if os.path.exists(f"{layout.logs}/{REMOVED}"):
         shutil.rmtree(layout.logs, ignore_errors=True)
 
 
 def exists(layout: Layout) -> bool:
-    """Whether anything of the cluster is there."""
+    """Return whether any file, process or namespace of the cluster exists."""
     if os.path.exists(layout.state) or os.path.exists(layout.run) or processes(layout):
         return True
     return os.geteuid() == 0 and bool(_namespaces(layout))
@@ -133,7 +133,7 @@ def _namespaces(layout: Layout) -> list[str]:
 
 
 def mounts_below(folders: tuple[str, ...]) -> list[str]:
-    """Mount points below folders, deepest first."""
+    """Return the mount points at or below these directories, deepest first."""
     found = []
     with open("/proc/self/mountinfo", encoding="utf-8") as file:
         for line in file:
@@ -154,7 +154,7 @@ def recorded_children(layout: Layout) -> set[int]:
 
 
 def _belongs(pid: int, layout: Layout, namespaces: set[int]) -> bool:
-    """In one of the cluster's network namespaces, or its supervisor, uplink or another process by command line."""
+    """Return whether a process belongs to the cluster, by its network namespace or its command line."""
     if children.start_ticks(pid) == 0:
         return False
     with contextlib.suppress(OSError):
@@ -169,5 +169,5 @@ def _belongs(pid: int, layout: Layout, namespaces: set[int]) -> bool:
 
 
 def _logs_to(line: list[str], layout: Layout) -> bool:
-    """Whether that is the command line of a process which writes one of the cluster's logs."""
+    """Return whether a command line names one of the cluster's log files."""
     return "--log-file" in line and line[line.index("--log-file") + 1].startswith(layout.logs + "/")

@@ -1,6 +1,6 @@
-"""Nodes of a cluster on this machine come and go, crash and start again: what `argosy node` does.
+"""Implements `argosy node`: adds, removes, crashes and restarts the nodes on this machine.
 
-Each is a change of the configuration, which the supervisor brings about.
+Each operation changes the configuration, which the supervisor then reconciles.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def new_node(config: ClusterConfig, name: str, *, cpus: float, memory_bytes: int
 
 
 def remove_node(layout: Layout, name: str) -> None:
-    """Have a node leave for good, which the supervisor sees to. Raises ConfigError, ControlError."""
+    """Mark a node as leaving, so that the supervisor removes it. Raises ConfigError or ControlError."""
     config = current(layout)
     if any(node.name == name for node in config.nodes):  # An earlier request may have been carried out by now.
         config = config.with_node(replace(config.node(name), leaving=True))
@@ -56,13 +56,13 @@ def remove_node(layout: Layout, name: str) -> None:
 
 
 def await_removed(layout: Layout, name: str) -> None:
-    """Until nothing is left of a node that leaves. Raises LaunchError when that takes too long."""
+    """Wait until a leaving node is fully removed. Raises LaunchError on timeout."""
     if not wait_until(lambda: all(item.name != name for item in current(layout).nodes), REMOVED_S):
         raise LaunchError(f"{name} is still being removed: {tail(layout.log('supervisor'))}")
 
 
 def runtime_sockets(layout: Layout, nodes: Sequence[str] = ()) -> dict[str, str]:
-    """containerd's socket of each running node (all, or those named), as a path on the host. Raises ConfigError."""
+    """Return the host path of containerd's socket for the named or all running nodes. Raises ConfigError."""
     config = current(layout)
     for name in nodes:
         config.node(name)
@@ -70,13 +70,13 @@ def runtime_sockets(layout: Layout, nodes: Sequence[str] = ()) -> dict[str, str]
 
 
 def node_pids(layout: Layout) -> dict[str, int]:
-    """PID 1 of each running node, as this machine knows it. Raises ConfigError."""
+    """Return the host PID of each running node's PID 1. Raises ConfigError."""
     pids = running_pids(layout)
     return {node.name: pids[node.name] for node in current(layout).nodes if node.name in pids}
 
 
 def running_pids(layout: Layout) -> dict[str, int]:
-    """What the supervisor last wrote down of its children: their pids."""
+    """Return the PIDs of the supervisor's children as it last recorded them."""
     try:
         with open(layout.children_file, encoding="utf-8") as file:
             return {name: int(child["pid"]) for name, child in json.load(file).items()}
@@ -85,7 +85,7 @@ def running_pids(layout: Layout) -> dict[str, int]:
 
 
 def runtime_socket(pid: int) -> str:
-    """containerd's socket in the node whose PID 1 that is on the host."""
+    """Return the host path of containerd's socket in the node whose PID 1 has this host PID."""
     from argosy.deploy.nodes import containerd
 
     return f"/proc/{pid}/root{containerd.SOCKET}"

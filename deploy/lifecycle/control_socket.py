@@ -1,7 +1,7 @@
-"""How the command line speaks to a cluster's supervisor: one JSON object a line, over a Unix socket for root only.
+"""The protocol between the CLI and a supervisor: one JSON object per line over a root-only Unix socket.
 
-A request is `{"op": NAME, …}`; the answer `{"ok": true, …}` or `{"ok": false, "error": TEXT}`.
-A request may carry its command's `--wait` as `wait_s`, which the supervisor keeps from then on.
+A request is `{"op": NAME, …}`, and the response is `{"ok": true, …}` or `{"ok": false, "error": TEXT}`. A request may
+carry its command's `--wait` as `wait_s`, which the supervisor keeps from then on.
 """
 
 from __future__ import annotations
@@ -31,19 +31,19 @@ log = logs.get("deploy.control_socket")
 
 
 class ControlError(UserError):
-    """The supervisor refused, or there is none."""
+    """The supervisor rejected a request or could not be reached."""
 
 
 class NotRunning(ControlError):
-    """No supervisor of that cluster listens."""
+    """No supervisor is listening for this cluster."""
 
 
 class Silent(ControlError):
-    """It listens, and has not answered in time."""
+    """The supervisor is listening but did not respond in time."""
 
 
 def call(layout: Layout, op: str, *, timeout_s: float = CALL_TIMEOUT_S, **arguments: object) -> Answer:
-    """Ask the supervisor. Raises NotRunning, Silent, ControlError."""
+    """Send a request to the supervisor and return its response. Raises NotRunning, Silent or ControlError."""
     if time_limits.wait_s():
         arguments["wait_s"] = time_limits.wait_s()
     try:
@@ -69,8 +69,8 @@ def call(layout: Layout, op: str, *, timeout_s: float = CALL_TIMEOUT_S, **argume
 
 
 async def serve(layout: Layout, handlers: dict[str, Handler]) -> asyncio.Server:
-    """Listen for the command line. Raises OSError."""
-    import asyncio  # of the supervisor's side only: most commands need none
+    """Start serving requests on the control socket. Raises OSError."""
+    import asyncio  # imported late, as most commands do not need it
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:

@@ -1,4 +1,4 @@
-"""Add-ons' CustomResourceDefinitions are made from here, so that their processes need no right to make any."""
+"""Installs the add-ons' CRDs, so that their processes need no permission to create CRDs."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from argosy.objects.types import JsonObject
 
 
 async def install(api: Client, wanted: Iterable[JsonObject]) -> bool | None:
-    """None while a kind is not served yet. Definitions that somebody else has applied stay. Raises ApiError."""
+    """Install the CRDs, keeping users' own. Return True once all are established, else None. Raises ApiError."""
     found = await asyncio.gather(*(_ensure(api, each) for each in wanted))
     return all(conditions.is_true(each, "Established") for each in found) or None
 
@@ -29,7 +29,7 @@ async def _ensure(api: Client, wanted: JsonObject) -> JsonObject:
         found = await resource.create(wanted)
     if is_own(found):
         if not meta.annotations(wanted).items() <= meta.annotations(found).items():
-            # Of an earlier release.
+            # Upgrade a CRD from an earlier release.
             change = {"metadata": {"annotations": meta.annotations(wanted)}, "spec": wanted["spec"]}
             found = await resource.patch(meta.name(wanted), change)
         await disown(api, found)

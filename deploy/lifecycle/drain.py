@@ -1,8 +1,8 @@
-"""Taking a node's work away before it leaves, so that no request is lost: `kubectl drain`, and what that leaves open.
+"""Drains a node for `argosy node remove`, so that no request is lost.
 
-For `argosy node remove`. The rules are those of k8s.io/kubectl's `pkg/drain`: a cordon, then evictions, which
-PodDisruptionBudgets may put off; pods of DaemonSets and static pods stay. As the node goes for good, pods that nobody
-replaces go too, and so does what is in emptyDirs. Load balancers' addresses are moved by upstream's label for that.
+It follows k8s.io/kubectl's `pkg/drain`: it cordons the node and evicts pods, respecting PDBs and leaving DaemonSet
+and static pods. As the node is removed permanently, unmanaged pods and emptyDir data go too. Upstream's exclusion
+label moves load balancer addresses away.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ class DrainError(UserError):
 
 
 async def drain(api: Client, name: str, timeout_s: float) -> None:
-    """Until nothing but daemons runs on the node, and nothing sends requests to what ran there.
+    """Drain a node, and wait until only daemons run there and no traffic goes to the evicted pods.
 
-    A node that is not Ready, or stops being it, is passed over: nobody there could end a pod. Raises DrainError,
-    ApiError; the node then takes pods again, if it did before.
+    A node that is or becomes not Ready is skipped, as it cannot stop pods. On DrainError or ApiError, the cordon is
+    undone.
     """
     nodes = api.nodes
     node = await _ready_node(api, name)
@@ -68,7 +68,7 @@ def _cordon(unschedulable: bool | None, exclude: str | None) -> JsonObject:
 
 
 async def _what_is_left(api: Client, name: str) -> str:
-    """Evict what may be evicted now, and say what still keeps the node; empty: nothing. Raises ApiError."""
+    """Evict what can be evicted, and return what still blocks the drain, or an empty string. Raises ApiError."""
     if await _ready_node(api, name) is None:
         return ""
     pods = (await api.pods.list(fields=f"spec.nodeName={name}")).items
@@ -94,7 +94,7 @@ def _stays(pod: JsonObject) -> bool:
 
 
 async def _evict(api: Client, pod: JsonObject) -> str:
-    """Why it may not go yet; empty: it goes."""
+    """Evict a pod. Return why the eviction was rejected, or an empty string."""
     eviction: JsonObject = {
         "apiVersion": "policy/v1",
         "kind": "Eviction",
@@ -113,7 +113,7 @@ async def _evict(api: Client, pod: JsonObject) -> str:
 
 
 async def _balancer_addresses(api: Client, name: str) -> str:
-    """Load balancers' addresses that the node still answers for; empty: none."""
+    """Describe the load balancer addresses that the node still holds, or return an empty string."""
     leases = api.leases
     found = await leases.list(namespace=lb.LEASE_NAMESPACE, fields=f"metadata.name={lb.lease_name(name)}")
     held = ", ".join(sorted(address for lease in found.items for address in lb.addresses_of(lease)))

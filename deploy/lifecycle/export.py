@@ -1,8 +1,7 @@
-"""What a bug report or a CI job keeps of a cluster, of a broken or stopped one too: `argosy export logs`.
+"""Implements `argosy export logs`: saves logs, objects and host facts, even of a broken or stopped cluster.
 
-Logs, tables of objects, facts of the machine. Everything is redacted as a recording is, and only the owner can read
-the result. Audit logs, which can hold Secrets, stay out. A pod can write to its node's logs, so links there are not
-followed.
+Everything is redacted as in a recording, and only the owner can read the result. Audit logs are left out because they
+can hold Secrets. Symlinks are not followed, because a pod can write to its node's logs.
 """
 
 from __future__ import annotations
@@ -37,14 +36,14 @@ OBJECTS: Final = (
     *("persistentvolumeclaims", "deployments", "replicasets", "statefulsets", "daemonsets", "jobs", "cronjobs"),
     *("ingresses", "networkpolicies", "horizontalpodautoscalers", "leases"),
 )
-"""What is listed. Nodes, pods and events, which tell the most, come whole, too."""
+"""The resources that are exported as tables. Those in WHOLE are also exported in full."""
 WHOLE: Final = ("nodes", "pods", "events")
 AUDIT_LOG: Final = re.compile(r"-audit\.log(\.\d+)?$|-audit-")
 _IN_URL: Final = re.compile(r"(?<=://)[^/@\s\"]+(?=@)")
 _NAMED: Final = re.compile(
     r"""((?:password|token|secret|auth)\w*(?:\\?["'])?\s*[=:]\s*(?:\\?["'])?)[^"'\\,]+""", re.IGNORECASE
 )
-"""Values of flags and of containerd's settings, which stand quoted within the configuration."""
+"""Matches secret values in flags and containerd settings, which are quoted inside the configuration."""
 _PROGRAMS: Final = (
     *(["containerd", "--version"], ["crun", "--version"], ["runc", "--version"], ["iptables", "--version"]),
     *(["nft", "--version"], ["ip", "-V"], ["nginx", "-v"], ["kubectl", "version", "--client"]),
@@ -52,11 +51,11 @@ _PROGRAMS: Final = (
 
 
 class ExportError(UserError):
-    """The folder cannot be written to; the message names it."""
+    """The export directory cannot be used. The message names it."""
 
 
 def make_folder(folder: str) -> None:
-    """It must be new or empty: nothing that was there is mixed in, or given to another owner. Raises ExportError."""
+    """Create the export directory. Raises ExportError unless it is new or empty, as its contents change owner."""
     try:
         os.makedirs(folder, exist_ok=True)
         if os.listdir(folder):
@@ -68,7 +67,7 @@ def make_folder(folder: str) -> None:
 
 
 def copy_logs(layout: Layout, folder: str) -> int:
-    """Of processes to `processes/`, of pods to `pods/NODE/`, laid as on a node; how many files."""
+    """Copy process logs to `processes/` and pod logs to `pods/NODE/`, and return the number of files."""
     copied = _copy(layout.logs, folder, "processes")
     nodes = f"{layout.state}/nodes"
     for node in sorted(os.listdir(nodes)) if os.path.isdir(nodes) else ():
@@ -77,7 +76,7 @@ def copy_logs(layout: Layout, folder: str) -> int:
 
 
 def _copy(source: str, folder: str, place: str) -> int:
-    """Files as such; neither links nor what they lead to, nor audit logs."""
+    """Copy a tree's regular files, skipping symlinks and audit logs, and return their number."""
     copied = 0
     for above, _, names in os.walk(source):
         for name in names:
@@ -90,7 +89,7 @@ def _copy(source: str, folder: str, place: str) -> int:
 
 
 def _copy_file(source: str, target: str) -> bool:
-    """Whether it was a file. One that is gone by now was rotated away."""
+    """Copy and redact a log. Return False if it is not a regular file or was rotated away."""
     try:
         found = os.open(source, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError:
@@ -119,20 +118,20 @@ def write_file(path: str, text: str) -> None:
 
 
 def configuration(layout: Layout) -> str:
-    """What the cluster is to be, without passwords. Raises OSError."""
+    """Return the cluster's configuration with passwords redacted. Raises OSError."""
     with open(layout.config_file, encoding="utf-8") as file:
         return redact_text(_NAMED.sub(r"\1…", _IN_URL.sub("…", file.read())))
 
 
 async def list_objects(api: Client, found: dict[str, list[JsonObject]]) -> None:
-    """Into `found`, by their plural, as far as the API answers. Raises ApiError."""
+    """List objects into `found` by plural. On ApiError, `found` keeps what was listed so far."""
     for plural in OBJECTS:
         kind = _kind(plural)
         found[plural] = (await api.resource(kind.group, kind.version, plural).list()).items
 
 
 def write_objects(found: Mapping[str, list[JsonObject]], folder: str, now_s: float) -> None:
-    """A table for each plural that has objects, as `kubectl get -A -o wide` shows it."""
+    """Write a table like that of `kubectl get -A -o wide` for each resource that has objects."""
     private_files.make_directory(f"{folder}/objects")
     for plural, listed in found.items():
         if not listed:
@@ -160,7 +159,7 @@ def _table(kind: Kind, items: list[JsonObject], now_s: float) -> Iterator[str]:
 
 
 def machine_facts(version: str) -> str:
-    """Versions, kernel, sizes, control groups: what bug reports are asked for."""
+    """Return the host facts for a bug report: versions, kernel, resources and cgroups."""
     pages, page_bytes = os.sysconf("SC_PHYS_PAGES"), os.sysconf("SC_PAGE_SIZE")
     disk = shutil.disk_usage("/var/lib")
     found = cgroups.hierarchies()
@@ -188,7 +187,7 @@ def _first_line(command: list[str]) -> str:
 
 
 def give(folder: str, environment: Mapping[str, str]) -> None:
-    """With all that is in it, or a file, to whoever typed `sudo`, if anyone did."""
+    """Recursively change the owner of a directory or file to the user who ran `sudo`, if any."""
     uid, gid = environment.get("SUDO_UID", ""), environment.get("SUDO_GID", "")
     if os.geteuid() != 0 or not uid.isdecimal() or not gid.isdecimal():
         return

@@ -1,6 +1,6 @@
-"""What the add-on `gateway` has in the cluster: the Gateway API's definitions, and what statuses say of it.
+"""Manages the `gateway` add-on's CRDs and the status that it writes.
 
-The definitions are made from here, so that the process that faces the network has no right to make any.
+The CRDs are installed from here, so that the network-facing process needs no permission to create CRDs.
 """
 
 from __future__ import annotations
@@ -14,21 +14,21 @@ from argosy.objects.types import JsonObject
 
 
 async def install(api: Client) -> bool | None:
-    """None while a kind is not served yet. Definitions that somebody else has applied stay. Raises ApiError."""
+    """Install the Gateway API's CRDs. Return True once all are established, else None. Raises ApiError."""
     from argosy.control_plane.ingress.gateway import definitions
 
     return await install_definitions(api, definitions.ALL)
 
 
 async def is_served(api: Client) -> bool | None:
-    """Whether the controller has answered, or the class is somebody else's. Raises ApiError."""
+    """Return True once the GatewayClass is processed or has another controller, else None. Raises ApiError."""
     found = await api.resource(GROUP, "v1", "gatewayclasses").get(CLASS)
     answer = conditions.get(found, "Accepted") or {}
     return meta.spec(found)["controllerName"] != CONTROLLER or answer.get("status") in ("True", "False") or None
 
 
 async def withdraw(api: Client) -> bool:
-    """Our Gateways wait for a controller again, and routes lose our entries. Raises ApiError."""
+    """Reset the status of Argosy's Gateways and remove its entries from routes' status. Raises ApiError."""
     from argosy.control_plane.ingress.gateway import statuses
 
     for kind in PLURALS:
@@ -41,7 +41,7 @@ async def withdraw(api: Client) -> bool:
 
 
 async def _all(api: Client, kind: str) -> list[JsonObject]:
-    """Raises ApiError."""
+    """List the objects of a kind, or none if its CRD is missing. Raises ApiError."""
     try:
         return list((await api.resource(GROUP, version(kind), PLURALS[kind]).list()).items)
     except ApiError as error:

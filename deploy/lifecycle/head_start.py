@@ -1,7 +1,7 @@
-"""Starts a supervisor's process before its cluster is written down (`argosy.deploy.supervisor.head_start`).
+"""Starts the supervisor's process before the cluster is configured (`argosy.deploy.supervisor.head_start`).
 
-Loading modules is the longest step of a start, and needs no configuration. So a command begins with this, and checks
-flags and makes certificates on the other processor meanwhile.
+Importing modules is the slowest step of startup and needs no configuration, so it runs while the command validates
+flags and issues certificates.
 """
 
 from __future__ import annotations
@@ -20,17 +20,17 @@ from argosy.deploy.linux import children
 
 MODULE: Final = "argosy.deploy.supervisor.head_start"
 ROOM: Final = 8192
-"""Bytes for the command lines that it and its forks will have: they stand where its own does."""
+"""The bytes of argv padding, which the process and its forks overwrite with their own command lines."""
 MOST_ERROR_BYTES: Final = 1 << 16
 OF_CONTROL_PLANES: Final = ("argosy.etcd", "argosy.kinds", "aiohttp.web", "cryptography.x509")
-"""What is needed first where one starts. The API server comes in parts, between which the store can be forked."""
+"""The modules that a control plane needs first. The API server's are split so that etcd can fork in between."""
 
 
 class HeadStart:
-    """The command's end. As a context, it ends a process that was not told to go on."""
+    """The command's handle on the process. Leaving the context kills it unless `go_on` was called."""
 
     def __init__(self, modules: Sequence[str] = ()) -> None:
-        """The zygote begins with `modules`. Raises OSError."""
+        """Start the process, whose zygote preloads `modules`. Raises OSError."""
         self._is_told = False
         self._errors = open(syscalls.memfd_create("errors"), "rb", buffering=0)  # noqa: SIM115  # closed with the context
         self._link, theirs = socket.socketpair()
@@ -55,13 +55,13 @@ class HeadStart:
         self._errors.close()
 
     def errors(self) -> str:
-        """What it printed before it had a log, such as that a module cannot be loaded."""
+        """Return what the process printed before it had a log, such as an import error."""
         return os.pread(self._errors.fileno(), MOST_ERROR_BYTES, 0).decode(errors="replace")
 
     def go_on(self, arguments: Sequence[str], output: int) -> None:
-        """Be the supervisor with this command line, this process's environment, and `output` for what it prints.
-
-        One that has ended is told nothing."""
+        """Make the process the supervisor, with these arguments, our environment and `output`, unless it has
+        exited.
+        """
         self._is_told = True
         with self._link, contextlib.suppress(BrokenPipeError):
             socket.send_fds(self._link, [b"\n"], [output])

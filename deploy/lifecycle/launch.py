@@ -1,7 +1,4 @@
-"""A cluster starts, is changed and ends: what the commands ask of its supervisor, which does the keeping.
-
-The command line and `argosy.testing` call it.
-"""
+"""Starts, reconfigures and stops a cluster through its supervisor, for the CLI and `argosy.testing`."""
 
 from __future__ import annotations
 
@@ -30,18 +27,18 @@ PING_S: Final = 5.0
 STOP_S: Final = 40.0
 WELL_S: Final = 60.0
 FRUGAL_POLL_S: Final = 0.05
-"""For what takes seconds, and needs the processor itself."""
+"""The poll interval for operations that take seconds and need the CPU themselves."""
 STEADY_S: Final = 2.0
-"""One that was started again is taken as well only then: most that cannot run end at once."""
+"""The uptime after which a restarted process counts as healthy. Most broken ones exit at once."""
 
 
 class LaunchError(UserError):
-    """Something did not come up or go down; the message says what and where to look."""
+    """Something failed to start or stop. The message says what, and where to look."""
 
 
 @contextlib.contextmanager
 def changing(layout: Layout) -> Iterator[None]:
-    """One command at a time changes a cluster. Raises LaunchError when another is at it."""
+    """Hold the lock for changing a cluster. Raises LaunchError if another command holds it."""
     folder = os.path.dirname(layout.run)
     os.makedirs(folder, mode=0o755, exist_ok=True)
     try:
@@ -59,9 +56,9 @@ def changing(layout: Layout) -> Iterator[None]:
 
 
 def reserve_port(config: ClusterConfig, layout: Layout, asked: int, default: int) -> ClusterConfig:
-    """Give a new cluster its port and write it down, so that no other cluster gets it. Raises NotReady.
+    """Choose a new cluster's API port and reserve it by saving the configuration. Raises NotReady.
 
-    Ports of clusters that are stopped, or about to start, are theirs though nothing listens yet.
+    The ports of stopped or starting clusters count as taken, even though nothing listens on them.
     """
     from argosy.deploy.lifecycle.host_access import published_ports
     from argosy.deploy.machine import preflight
@@ -80,7 +77,7 @@ def reserve_port(config: ClusterConfig, layout: Layout, asked: int, default: int
 
 
 def is_running(layout: Layout) -> bool:
-    """Whether a supervisor listens. One that is too busy to answer runs: no second one may be started beside it."""
+    """Return whether a supervisor is listening, even one that is too busy to respond."""
     try:
         control_socket.call(layout, "ping", timeout_s=PING_S)
     except control_socket.Silent:
@@ -91,7 +88,7 @@ def is_running(layout: Layout) -> bool:
 
 
 def prepare(config: ClusterConfig, layout: Layout) -> None:
-    """Everything that is on disk before the first process starts: configuration, certificates."""
+    """Write what must be on disk before the first process starts, such as the configuration and certificates."""
     from argosy.deploy.images import local_registry
     from argosy.deploy.lifecycle import cleanup
     from argosy.deploy.lifecycle.credentials import certificates
@@ -106,9 +103,10 @@ def prepare(config: ClusterConfig, layout: Layout) -> None:
 
 
 def start_supervisor(layout: Layout, begun: HeadStart | None = None) -> None:
-    """Start it, detached, or let one go on that has `begun`, and wait until it answers.
+    """Start a detached supervisor, reusing `begun` if given, and wait until it responds.
 
-    Raises LaunchError with the end of its log."""
+    Raises LaunchError with the tail of its log.
+    """
     os.makedirs(layout.logs, exist_ok=True)
     line = [sys.executable, "-m", SUPERVISOR, "--name", layout.name, "--log-file", layout.log("supervisor")]
     line += ["--wait-s", str(time_limits.wait_s())] if time_limits.wait_s() else []
@@ -122,7 +120,7 @@ def start_supervisor(layout: Layout, begun: HeadStart | None = None) -> None:
 
 
 def check_supervised(layout: Layout) -> None:
-    """Raises LaunchError, with the end of its log, when the supervisor is gone or a process ends time and again."""
+    """Raise LaunchError, with the tail of the log, if the supervisor has exited or a process is crash-looping."""
     try:
         failing = control_socket.call(layout, "failing", timeout_s=5.0)
     except control_socket.NotRunning:
@@ -137,10 +135,7 @@ def check_supervised(layout: Layout) -> None:
 
 
 def _is_well(layout: Layout) -> bool:
-    """Whether every process that the supervisor keeps is well (what nodes keep inside is not looked at).
-
-    Raises LaunchError as `check_supervised` does.
-    """
+    """Return whether all supervised processes are healthy, ignoring those inside nodes. Raises LaunchError."""
     check_supervised(layout)
     try:
         found = control_socket.call(layout, "status", timeout_s=time_limits.attempt_s(5.0), brief=True)
@@ -152,14 +147,14 @@ def _is_well(layout: Layout) -> bool:
 
 
 def await_well(layout: Layout) -> None:
-    """Until every process is well, but for what faults keep from it. Raises LaunchError."""
+    """Wait until every process is healthy, unless faults have been injected. Raises LaunchError on timeout."""
     limit_s = time_limits.step_s(WELL_S)
     if not os.path.isdir(layout.chaos) and not wait_until(lambda: _is_well(layout), limit_s, FRUGAL_POLL_S):
         raise LaunchError(f"not every process is well; `argosy status{which(layout.name)}` tells which")
 
 
 def tail(path: str, lines: int = 5) -> str:
-    """The end of a log, for an error message."""
+    """Return the last lines of a log, for an error message."""
     try:
         with open(path, encoding="utf-8", errors="replace") as file:
             return f"{path} ends with:\n" + "".join(file.readlines()[-lines:])
@@ -168,7 +163,7 @@ def tail(path: str, lines: int = 5) -> str:
 
 
 def stop(layout: Layout) -> None:
-    """End the cluster in order where a supervisor answers; then remove whatever is left. Raises CleanupError."""
+    """Stop the cluster, gracefully if a supervisor responds, and delete it. Raises CleanupError."""
     from argosy.deploy.lifecycle import cleanup
 
     if os.path.isdir(layout.chaos):
@@ -182,9 +177,9 @@ def stop(layout: Layout) -> None:
 
 
 def halt(layout: Layout) -> None:
-    """End what runs, in order, and keep everything: pods have their grace period.
+    """Stop the cluster gracefully and keep its state. Pods get their grace period.
 
-    Raises ControlError, ConfigError, and LaunchError when it takes too long.
+    Raises ControlError, ConfigError, or LaunchError on timeout.
     """
     if not _end_supervisor(
         layout, remove=False, within_s=time_limits.step_s(STOP_S) + node_stop.most_s(current(layout))
@@ -193,13 +188,13 @@ def halt(layout: Layout) -> None:
 
 
 def _end_supervisor(layout: Layout, *, remove: bool, within_s: float = STOP_S) -> bool:
-    """Whether it ended in time, and all that it runs with it. Raises ControlError where none answers."""
+    """Stop the supervisor and its children, and return whether it exited in time. Raises ControlError."""
     pid = int(control_socket.call(layout, "stop", timeout_s=time_limits.step_s(5.0), remove=remove)["pid"])
     return wait_until(lambda: children.start_ticks(pid) == 0, within_s, FRUGAL_POLL_S)
 
 
 def reload(config: ClusterConfig, layout: Layout) -> None:
-    """Make a changed configuration true. Raises ControlError."""
+    """Save a changed configuration and make the supervisor apply it. Raises ControlError."""
     from argosy.deploy.nodes import node
 
     prepare(config, layout)
@@ -208,5 +203,5 @@ def reload(config: ClusterConfig, layout: Layout) -> None:
 
 
 def status(layout: Layout, memory: bool = True) -> dict[str, Any]:
-    """Every process and node; with what memory they use, which takes longer. Raises NotRunning, ControlError."""
+    """Return the status of every process and node. `memory` is slower. Raises NotRunning or ControlError."""
     return control_socket.call(layout, "status", memory=memory)

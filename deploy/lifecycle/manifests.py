@@ -1,8 +1,7 @@
-"""Objects of YAML and JSON files that `argosy up` applies: a folder of them, as k3s has it.
+"""Applies the YAML and JSON manifests given to `argosy up`, like the manifests directory of k3s.
 
-They are applied by the API server itself (server-side apply), namespaces and definitions before what needs them, and
-again when they changed. What goes from a file stays in the cluster, as there. A file `NAME.skip` beside `NAME` keeps
-that from being applied.
+It uses server-side apply, with namespaces and CRDs first, and reapplies when the files change. As in k3s, an object
+removed from a file stays in the cluster, and a file `NAME.skip` disables `NAME`.
 """
 
 from __future__ import annotations
@@ -32,13 +31,13 @@ KUSTOMIZATIONS: Final = ("kustomization.yaml", "kustomization.yml", "Kustomizati
 SKIP: Final = ".skip"
 FIELD_MANAGER: Final = "argosy-up"
 FIRST: Final = ("Namespace", "CustomResourceDefinition")
-"""What others need. The rest keeps the order of its files."""
+"""The kinds that are applied first. Other objects keep their order."""
 SETTLE_S: Final = 30.0
-"""For resources that the files themselves bring."""
+"""How long to retry if the manifests themselves may add the missing API."""
 BRIEFLY_S: Final = 3.0
 RETRY_S: Final = 0.2
 _SOON: Final = ("NotFound", "InternalError", "ServiceUnavailable", "Conflict", "Timeout", "TooManyRequests")
-"""What may be otherwise in a moment."""
+"""The error reasons that are worth retrying."""
 _BRINGERS: Final = ("CustomResourceDefinition", "APIService", "Deployment", "ValidatingWebhookConfiguration")
 
 
@@ -49,12 +48,12 @@ class ManifestError(UserError):
 @dataclass(frozen=True)
 class Manifest:
     where: str
-    """File and line."""
+    """The file and line that the object came from."""
     obj: dict[str, Any]
 
 
 def read(paths: Sequence[str]) -> list[Manifest]:
-    """In the order in which they are to be applied. Raises ManifestError, Mistake, OSError."""
+    """Return the manifests in the order in which to apply them. Raises ManifestError, Mistake or OSError."""
     found = []
     for file in _files(paths):
         for document in documents(file, read_text(file)):
@@ -92,7 +91,7 @@ def _reject_kustomization(file: str) -> None:
 
 
 def _objects(document: Document) -> list[Manifest]:
-    """A `List` is what it holds."""
+    """Return a document's objects, expanding a `List` into its items."""
     data = document.data
     items = data["items"] if isinstance(data, dict) and isinstance(data.get("items"), list) else [data]
     result = []
@@ -116,7 +115,7 @@ def digest(found: Sequence[Manifest]) -> str:
 
 
 def are_applied(layout: Layout, found: Sequence[Manifest]) -> bool:
-    """Whether the last ones were the same."""
+    """Return whether these manifests are the same as those last applied."""
     try:
         with open(_mark(layout), encoding="ascii") as file:
             return file.read() == digest(found)
@@ -125,7 +124,7 @@ def are_applied(layout: Layout, found: Sequence[Manifest]) -> bool:
 
 
 async def apply(api: Client, layout: Layout, found: Sequence[Manifest]) -> None:
-    """Raises ManifestError with what the API server says of the first that it refuses."""
+    """Apply the manifests. Raises ManifestError with the API's error for the first that is rejected."""
     clock = RealClock()
     brings = any(item.obj["kind"] in _BRINGERS for item in found)
     deadline_s = clock.monotonic() + (time_limits.step_s(SETTLE_S) if brings else time_limits.attempt_s(BRIEFLY_S))
@@ -143,7 +142,7 @@ async def apply(api: Client, layout: Layout, found: Sequence[Manifest]) -> None:
 
 
 async def _apply(api: Client, obj: dict[str, Any]) -> None:
-    """Raises ApiError."""
+    """Apply one object, in the default namespace if it needs one. Raises ApiError."""
     resource, is_namespaced = await _resource(api, obj)
     if is_namespaced and not obj["metadata"].get("namespace"):
         obj = {**obj, "metadata": {**obj["metadata"], "namespace": "default"}}

@@ -1,4 +1,4 @@
-"""Programs run inside a node, and files copied in and out: what `docker exec` and `docker cp` do for kind's nodes."""
+"""Runs commands in a node and copies files in and out, as `docker exec` and `docker cp` do for kind's nodes."""
 
 from __future__ import annotations
 
@@ -24,21 +24,21 @@ class NodeError(UserError):
 
 
 def execute(layout: Layout, node: str, command: Sequence[str]) -> NoReturn:
-    """Become the command, as root in the node and within its limits. Raises NodeError, ConfigError."""
+    """Replace this process with the command, run as root in the node's cgroup. Raises NodeError or ConfigError."""
     line = _inside(layout, node, command)
     for item in cgroups.usable(cgroups.hierarchies()):
         leaf = f"/{cgroups.LEAF}" if item.version == 2 else ""
         with open(f"{item.path}/{layout.node_cgroup(node)}{leaf}/cgroup.procs", "w", encoding="ascii") as file:
             file.write("0")
-    for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # by Python, and by whatever it becomes
+    for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores these, and exec would inherit that
         signal.signal(ignored, signal.SIG_DFL)
     os.execvpe(line[0], line, _environment())  # noqa: S606
 
 
 def copy(layout: Layout, node: str, *, here: str, there: str, inwards: bool) -> None:
-    """A file or folder between `here`, on this machine, and `there`, as `cp -a` does. Raises NodeError, OSError.
+    """Copy between `here` on the host and `there` in the node, like `cp -a`. Raises NodeError or OSError.
 
-    It is copied within the node, where the node's links lead to its own files; this machine's folder is handed in.
+    The copy runs inside the node, so its symlinks resolve there. The host directory is passed as a descriptor.
     """
     folder, name = (here, ".") if not inwards and os.path.isdir(here) else os.path.split(here.rstrip("/") or "/.")
     fd = os.open(folder or ".", os.O_PATH | os.O_DIRECTORY)
@@ -54,7 +54,7 @@ def copy(layout: Layout, node: str, *, here: str, there: str, inwards: bool) -> 
 
 
 def _inside(layout: Layout, node: str, command: Sequence[str]) -> list[str]:
-    """Raises NodeError, ConfigError."""
+    """Return the nsenter command line that runs `command` in a node. Raises NodeError or ConfigError."""
     if current(layout).node(node).crashed:
         raise NodeError(f"node {node} is crashed; `argosy node start {node}{which(layout.name)}` starts it")
     pid = cluster_nodes.node_pids(layout).get(node) if launch.is_running(layout) else None
@@ -64,6 +64,6 @@ def _inside(layout: Layout, node: str, command: Sequence[str]) -> list[str]:
 
 
 def _environment() -> dict[str, str]:
-    """The node's own; the caller's variables say where things are on this machine."""
+    """Return a clean environment for the node, because the caller's variables refer to host paths."""
     terminal = {"TERM": os.environ["TERM"]} if "TERM" in os.environ else {}
     return {"PATH": programs.SYSTEM, "HOME": "/root", "LANG": "C.UTF-8", **terminal}

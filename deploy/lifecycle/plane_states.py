@@ -1,4 +1,4 @@
-"""How each of several control planes is, as `argosy status` on one of them sees it."""
+"""Determines the state of each control plane of a multi-machine cluster, for `argosy status`."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def _state(plane: Plane, grpc_port: int) -> str:
 
 
 async def _holder(layout: Layout, config: ClusterConfig) -> str:
-    """Empty where there is none, or the API does not tell."""
+    """Return the address of the virtual IP's holder, or an empty string if there is none or it is unknown."""
     try:
         async with bring_up.client(layout, config) as api, asyncio.timeout(ASK_S):
             return str(meta.spec(await api.leases.get(LEASE, namespace="kube-system")).get("holderIdentity") or "")

@@ -1,6 +1,6 @@
-"""Starts, stops and saves a cluster's recording: what `argosy record` and the pytest plugin do.
+"""Starts, stops and saves a cluster's recording, for `argosy record` and the pytest plugin.
 
-Its processes write the parts themselves, and go on after they are started again; no process is added for it.
+There is no recorder process. The cluster's processes write their own parts, and resume after a restart.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ def is_on(layout: Layout) -> bool:
 
 
 def start(layout: Layout, limit_bytes: int = DEFAULT_LIMIT_BYTES) -> bool:
-    """In the place of one that was stopped; False where one is on, which goes on. Raises UserError, OSError."""
+    """Start a recording, replacing a stopped one. Return False if one is running. Raises UserError or OSError."""
     config = cluster.current(layout)
     if limit_bytes < LEAST_LIMIT_BYTES:
         raise RecordingError(f"a recording's limit is at least {LEAST_LIMIT_BYTES >> 20}Mi, not {limit_bytes} bytes")
@@ -47,13 +47,13 @@ def start(layout: Layout, limit_bytes: int = DEFAULT_LIMIT_BYTES) -> bool:
 
 
 def stop(layout: Layout) -> bool:
-    """What is recorded stays, to be saved. False where none is on. Raises UserError, OSError."""
+    """Stop recording and keep the data. Return False if no recording was running. Raises UserError or OSError."""
     cluster.current(layout)
     settings = folder.in_force(layout.recording)
     if settings is None:
         switch.call_all(layout.recording)  # An interrupted stop may not have told the processes.
         return False
-    # The first call has all written that happened so far; a follower is done soon after it sees the end.
+    # The first call flushes everything so far, because a follower stops soon after it sees the end.
     missing_s = _missing_since(layout)
     folder.put(layout.recording, replace(settings, ended_s=RealClock().now(), missing_s=missing_s))
     switch.call_all(layout.recording)
@@ -61,7 +61,7 @@ def stop(layout: Layout) -> bool:
 
 
 def lines(layout: Layout, *, since_s: float = 0.0, title: str = "", further: Iterable[Line] = ()) -> Iterator[Line]:
-    """All up to now, or from a moment on, with `further` lines in their places. Raises UserError, OSError."""
+    """Return the recording from `since_s` until now, with `further` lines merged in. Raises UserError or OSError."""
     config = cluster.current(layout)
     settings = folder.settings(layout.recording)
     if settings is None:
@@ -74,7 +74,7 @@ def lines(layout: Layout, *, since_s: float = 0.0, title: str = "", further: Ite
 
 
 def save(layout: Layout, path: file.Path) -> None:
-    """The recording goes on if it is on. Raises UserError, OSError."""
+    """Save the recording to a file without stopping it. Raises UserError or OSError."""
     file.write(path, lines(layout))
 
 
@@ -83,7 +83,7 @@ def _api_servers(names: Iterable[str]) -> list[str]:
 
 
 def _missing_since(layout: Layout) -> float | None:
-    """Have all written; where no API server answers, when one last wrote."""
+    """Flush all writers. Return None, or the time of the API servers' last write if none of them responds."""
     if _api_servers(switch.call_all(layout.recording)):
         return None
     found = folder.segments(layout.recording)
@@ -92,7 +92,7 @@ def _missing_since(layout: Layout) -> float | None:
 
 
 def _with_other_machines(recorded: Iterator[Line], config: ClusterConfig) -> Iterator[Line]:
-    """Say before the end what only other machines know."""
+    """Insert `gap` lines before the end for the data that only other machines have."""
     begun_s, here, nodes = 0.0, set(), set()
     for line in recorded:
         if line["type"] == "recording":

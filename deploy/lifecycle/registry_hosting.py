@@ -18,7 +18,7 @@ KEY: Final = "localRegistryHosting.v1"
 
 
 def host(layout: Layout, config: ClusterConfig) -> str:
-    """The cluster's own registry, else the first on loopback that it was told of; empty: none. Raises OSError."""
+    """Return the local registry's host, else the first configured loopback one, else empty. Raises OSError."""
     if config.local_registry_port:
         return f"localhost:{config.local_registry_port}"
     if not config.is_on_lan:
@@ -29,7 +29,7 @@ def host(layout: Layout, config: ClusterConfig) -> str:
 
 
 async def announce(api: Client, registry: str) -> bool:
-    """Make the ConfigMap name that one, or remove it; one that somebody else wrote stays. Raises ApiError."""
+    """Point the ConfigMap at `registry`, or delete it if empty, unless a user wrote it. Raises ApiError."""
     data = {KEY: f'host: "{registry}"\n'}
     try:
         found = await api.configmaps.get(NAME, namespace=NAMESPACE)

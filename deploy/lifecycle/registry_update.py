@@ -1,5 +1,8 @@
-"""A running cluster's nodes get other registries: containerd looks a registry's hosts up at each pull, and reads its
-own configuration, where passwords are, when it starts. Containers outlive its restart."""
+"""Updates the registry configuration of running nodes.
+
+containerd rereads hosts files at each pull, but reads passwords from its own configuration only at startup, so it is
+restarted if that changes. Containers survive the restart.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ def renew(layout: Layout, config: ClusterConfig) -> None:
 
 
 def _forget(root: str, folder: str, mounts: Sequence[Mount]) -> None:
-    """Remove registries' folders, but for those that are mounted or hold a mount: they are the user's own files."""
+    """Remove the registries' directories, except those that contain or are inside a user's mount."""
     targets = [os.path.normpath(mount.target) for mount in mounts]
     with contextlib.suppress(FileNotFoundError):
         for entry in os.scandir(root + folder):

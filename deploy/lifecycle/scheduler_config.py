@@ -1,7 +1,7 @@
-"""A KubeSchedulerConfiguration given to `argosy up` or `argosy server` becomes `--config` of the schedulers.
+"""Passes the KubeSchedulerConfiguration of `argosy up` or `argosy server` to the schedulers as `--config`.
 
-It is copied to the cluster's state with the certificates that it names, so that the cluster starts again without
-them, and so that backups and further control planes get all of it.
+It is copied into the cluster's state with the certificates that it names, so that restarts, backups and additional
+control planes do not need the originals.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ FLAG: Final = "--scheduler-config"
 
 
 def read(path: str, config: ClusterConfig, layout: Layout) -> Settings:
-    """Raises ValueError for one that is bad, not there, or at odds with the cluster."""
+    """Load a scheduler configuration. Raises ValueError if it is invalid, missing or conflicts with the cluster."""
     settings = file.load(path)
     for process, flags in config.flags.items():
         for flag in flags if process.startswith("scheduler") else ():
@@ -52,12 +52,12 @@ def with_flag(config: ClusterConfig, layout: Layout) -> ClusterConfig:
 
 
 def keep(settings: Settings, layout: Layout) -> None:
-    """Raises OSError."""
+    """Save the configuration in the cluster's state. Raises OSError."""
     write_file(str(_kept(layout)), settings.whole.encode(), 0o600)
 
 
 def check_same(path: str, config: ClusterConfig, layout: Layout) -> None:
-    """Raises ValueError when the cluster that is there has another, or none."""
+    """Raise ValueError if the existing cluster has a different scheduler configuration or none."""
     if not is_kept(read(path, config, layout), layout):
         raise ValueError(f"cluster {layout.name!r} is there with another {FLAG} or none; {anew(layout.name)}")
 

@@ -1,4 +1,4 @@
-"""A further name for the volumes that nodes make: kind has the class `standard`, and charts ask for it."""
+"""Creates a second name for the local-path StorageClass, because charts written for kind expect `standard`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,10 @@ from argosy.objects import meta, storage
 
 
 async def ensure(api: Client, name: str) -> bool:
-    """Whether the class was missing. It takes the default from `local-path`, not from another. Raises ApiError."""
+    """Create the class and return whether it was missing. It replaces only `local-path` as default.
+
+    Raises ApiError.
+    """
     classes = api.resource("storage.k8s.io", "v1", "storageclasses")
     found = {meta.name(item): item for item in (await classes.list()).items}
     if name in found:

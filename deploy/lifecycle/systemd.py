@@ -24,9 +24,9 @@ from argosy.files import atomic_file
 
 FOLDER: Final = "/etc/systemd/system"
 TIMEOUT_S: Final = 900.0
-"""systemd's own limits, below, are shorter."""
+"""The timeout for systemctl, which exceeds the unit's own timeouts below."""
 STOP_S: Final = 90.0
-"""For all but the nodes, whose pods have a grace period."""
+"""The time allowed for stopping everything but the nodes, whose pods have their own grace period."""
 
 MAIN_MODULE: Final = "argosy.deploy.supervisor.systemd_service"
 PING_S: Final = 5.0

@@ -1,8 +1,8 @@
-"""A running cluster that an earlier release started becomes this release's: `argosy up` on it.
+"""Upgrades a running cluster from an earlier release when `argosy up` is run on it.
 
-Its processes go on and are adopted by a new supervisor. When one ends, it is started with today's code, also
-inside of nodes, which see this machine's files through an overlay. Nodes' agents and proxies are ended at once: what
-each of them does, and may do, is another matter than it was, and no container ends with them.
+A new supervisor adopts the running processes, and each gets the new code when it next restarts, even in nodes, which
+see the host's files through an overlay. Kubelets and proxies are restarted at once because their duties and
+permissions have changed. Containers keep running.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ END_S = 10.0
 
 
 def end_former_supervisor(layout: Layout) -> bool:
-    """Whether a supervisor of a release before `argosy.deploy` ran; it is gone then, and what it kept lives on."""
+    """Kill a supervisor from before `argosy.deploy`, but not its children, and return whether there was one."""
     pid = supervisor_pid(layout)
     if FORMER_SUPERVISOR not in children.command_line(pid):
         return False
@@ -38,7 +38,7 @@ def end_former_supervisor(layout: Layout) -> bool:
 
 
 def _exchange_agents(layout: Layout) -> None:
-    """Each node's PID 1 starts them again."""
+    """Terminate the nodes' kubelets and proxies, which each node's PID 1 then restarts."""
     try:
         with open(layout.children_file, encoding="utf-8") as file:
             notes = json.load(file)
@@ -53,7 +53,6 @@ def _exchange_agents(layout: Layout) -> None:
 
 
 def _show_nodes_what_changed() -> None:
-    """An overlay keeps the names that it looked up on the host's file system; without this, a node's next process
-    would read a mixture of the code before and of today's. The kernel makes anew what it drops here."""
+    """Drop the kernel's dentry cache, or the nodes' overlays would show a mix of old and new code."""
     with contextlib.suppress(OSError), open("/proc/sys/vm/drop_caches", "w", encoding="ascii") as file:
         file.write("2")

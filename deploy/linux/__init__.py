@@ -1,1 +1,1 @@
-"""Namespaces, control groups, processes and locks of the kernel. Knows nothing of clusters."""
+"""Wrappers for Linux namespaces, cgroups, processes and locks, with no knowledge of clusters."""

@@ -1,1 +1,1 @@
-"""`argosy backup` is `create`, `argosy restore` is `restore`; `archive` is the file between them."""
+"""Implements `argosy backup` (`create`) and `argosy restore` (`restore`). `archive` defines the file format."""

@@ -1,6 +1,6 @@
-"""What of a cluster's files a backup has, and what becomes of their paths when another cluster gets them.
+"""Selects the cluster files that go into a backup, and rewrites their paths for the restored cluster.
 
-Certificates are not among them, but for those of the authorities: all others are made anew, for the new addresses.
+Only CA certificates are included. All others are reissued for the new addresses.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ KEYS: Final = ("ca.crt", "ca.key", "etcd-ca.crt", "etcd-ca.key", "front-proxy-ca
 TOKEN_KEYS: Final = ("sa.key", "sa.pub")
 _SETTINGS: Final = ("registries.json", "manifests.sha256", "audit-policy.yaml")
 _NAMED: Final = "files"
-"""The folder for files of the machine that flags name, such as the keys by which Secrets are sealed."""
+"""The directory for host files that flags refer to, such as the encryption keys for Secrets."""
 _WRITTEN: Final = ("--audit-log-path", "--log-file")
-"""Flags of files that are no configuration."""
+"""The flags that name output files, which are not backed up."""
 _MOST_BYTES: Final = 16 << 20
-"""Of such a file: configuration is smaller."""
+"""The size above which a file named by a flag is not treated as configuration."""
 NODES: Final = "nodes/"
 _VOLUMES: Final = "var/lib/local-path"
 _STATIC_PODS: Final = "manifests"
@@ -36,7 +36,7 @@ _IN_NODES: Final = ("agent", "proxy")
 
 
 def files(layout: Layout, config: ClusterConfig, *, with_images: bool = True) -> Iterator[tuple[str, str]]:
-    """Names in the backup, which are places in the state folder, and where the files are now."""
+    """Yield each file's name in the backup, which is relative to the state directory, and its current path."""
     names = [f"pki/{name}" for name in (*KEYS, *TOKEN_KEYS)] + list(_SETTINGS)
     if with_images and os.path.isdir(layout.loaded_images):
         folder = os.path.relpath(layout.loaded_images, layout.state)
@@ -44,8 +44,8 @@ def files(layout: Layout, config: ClusterConfig, *, with_images: bool = True) ->
             f"{folder}/{name}" for name in (catalog.FILE, *sorted(catalog.read(layout.loaded_images).archives()))
         ]
     for folder, folders, inside in os.walk(layout.registry):
-        folders.sort(reverse=True)  # `repositories` before `blobs`: a tag that is pushed meanwhile has all its layers
-        if "/_uploads" not in folder:  # of pushes that are under way
+        folders.sort(reverse=True)  # `repositories` before `blobs`, so that a tag pushed meanwhile has all its layers
+        if "/_uploads" not in folder:  # skip pushes in progress
             names += [os.path.relpath(f"{folder}/{name}", layout.state) for name in sorted(inside)]
     for name in names:
         if os.path.isfile(f"{layout.state}/{name}"):
@@ -72,7 +72,7 @@ def static_pods(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, st
 
 
 def volumes(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
-    """The folders that volumes are; pods wait for one that is not there."""
+    """Yield the name and path of each volume's directory, without which its pods cannot start."""
     for name, path in _of_nodes(layout, config, (_VOLUMES,)):
         yield name, path
         for entry in sorted(os.scandir(path), key=lambda entry: entry.name):
@@ -89,7 +89,7 @@ def _of_nodes(layout: Layout, config: ClusterConfig, parts: tuple[str, ...]) -> 
 
 
 def moved(config: ClusterConfig, before: Layout, after: Layout) -> ClusterConfig:
-    """The configuration with its flags' paths as they are in the cluster `after`, which has the backup's files."""
+    """Return the configuration with the paths in its flags rewritten for the restored cluster `after`."""
 
     def move(flag: str) -> str:
         name, equals, value = flag.partition("=")

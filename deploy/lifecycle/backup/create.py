@@ -1,4 +1,4 @@
-"""`argosy backup`: a running cluster in one file. Its store is as it was at one revision, and goes on meanwhile."""
+"""Implements `argosy backup`: saves a running cluster to one file, with etcd as of a single revision."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ SAVE_S = 600.0
 
 
 def check(config: ClusterConfig, *, with_disks: bool) -> None:
-    """Raises BackupError for a cluster that has not all of itself here."""
+    """Raise BackupError if the data to back up is not all on this machine."""
     if not config.has_control_plane:
         raise BackupError(f"this machine is a node of {config.name!r}: back it up where its control plane is")
     if config.etcd_servers:
@@ -36,7 +36,7 @@ def check(config: ClusterConfig, *, with_disks: bool) -> None:
 
 
 def take(layout: Layout, config: ClusterConfig, path: str, *, with_disks: bool) -> int:
-    """Gives the file's size. Raises BackupError, StoreAway, NotRunning, ControlError, OSError."""
+    """Write a backup and return its size. Raises BackupError, StoreAway, NotRunning, ControlError or OSError."""
     control_socket.call(layout, "ping", timeout_s=5.0)
     about = About(archive.FORMAT, archive.own_release(), config.name, with_disks)
     with archive.create(path, about) as writer:

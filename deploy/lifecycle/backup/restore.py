@@ -1,8 +1,7 @@
-"""`argosy restore`: the files of a new cluster from a backup, so that `argosy start` finds one that was stopped.
+"""Implements `argosy restore`: writes a backup's files so that `argosy start` finds a stopped cluster.
 
-Ports and the range of its LAN are chosen as for any new cluster, so it runs beside the one that it was. Its store
-goes on at a far higher revision: whoever watched that one, and asks this one to go on from there, is told to list
-anew.
+Ports and the LAN's CIDR are chosen as for a new cluster, so it can run next to the original. etcd resumes at a much
+higher revision, which forces clients that watched the original to relist.
 """
 
 from __future__ import annotations
@@ -39,7 +38,7 @@ from argosy.objects import times
 from argosy.objects.load_balancer import LEASE_NAMESPACE
 
 BUMP_REVISIONS: Final = 1_000_000_000
-"""As etcd's documentation advises: more than are written in a week at 1,500 a second."""
+"""The revision bump that etcd's documentation advises, which exceeds a week of 1,500 writes per second."""
 PORTS_TRIED: Final = 100
 AGENTS_S: Final = 60.0
 
@@ -136,13 +135,13 @@ def _saved_configuration(backup: Reader) -> ClusterConfig:
 def _configuration(found: ClusterConfig, about: About, layout: Layout) -> ClusterConfig:
     """Choose the new cluster's ports and address range, and save its configuration, which reserves them."""
     config = replace(cluster_files.moved(found, Layout(about.cluster), layout), name=layout.name, in_memory=False)
-    config = replace(config, store_members=(), store_peers=())  # they are new ones, whoever came and went before
+    config = replace(config, store_members=(), store_peers=())  # the restored etcd starts with fresh members
     if config.endpoint is not None:
         address = _address_behind(config.endpoint, config.address)
         if address != config.address:
             config = own_addresses.placed(config, [address], "`argosy server --advertise-address`", are_given=False)
     if not config.is_on_lan and not config.api_only:
-        # Machines that joined look for it where it was.
+        # Joined machines expect the control plane at its old ports.
         preflight.check_server_ports(config)
         cluster.save(config, layout)
         return config
@@ -152,9 +151,9 @@ def _configuration(found: ClusterConfig, about: About, layout: Layout) -> Cluste
 
 
 def _address_behind(endpoint: Endpoint, former: str) -> str:
-    """Of this machine, as the first control plane of a cluster that had several: nodes know only its endpoint.
+    """Return this machine's address as the first restored control plane behind `endpoint`.
 
-    Raises BackupError while that cluster answers, NoAddress.
+    Raises BackupError if the original cluster still responds there, or NoAddress.
     """
     with suppress(discovery.DiscoveryError):
         discovery.served_chain(endpoint.host, endpoint.port)
@@ -169,10 +168,7 @@ def _address_behind(endpoint: Endpoint, former: str) -> str:
 
 
 async def await_agents(layout: Layout, config: ClusterConfig, since: float) -> None:
-    """Until each node has spoken since that time: what the store says of them was true of another cluster.
-
-    Raises NotUp.
-    """
+    """Wait until every node has renewed its Lease after `since`, as the restored status is stale. Raises NotUp."""
     names = {node.name for node in config.nodes if node.is_wanted and not node.group}
 
     async def attempt() -> bool | None:
@@ -190,7 +186,7 @@ async def await_agents(layout: Layout, config: ClusterConfig, since: float) -> N
 
 
 def _free_registry_port(config: ClusterConfig) -> int:
-    """Its own if that is free. Otherwise pods still pull from whoever has that one, as their images name it."""
+    """Return the registry's old port or the next free one. Existing pods still pull from the old port."""
     port = config.local_registry_port
     if not port:
         return 0
@@ -199,7 +195,7 @@ def _free_registry_port(config: ClusterConfig) -> int:
 
 
 def free_mappings(mappings: tuple[PortMapping, ...]) -> tuple[PortMapping, ...]:
-    """Each has its port if that is free, else the next one that is."""
+    """Move each mapping to the first free host port, starting at its own."""
     result: list[PortMapping] = []
     for item in mappings:
         for port in range(item.host_port, item.host_port + PORTS_TRIED):
@@ -215,7 +211,7 @@ def free_mappings(mappings: tuple[PortMapping, ...]) -> tuple[PortMapping, ...]:
 
 
 def _begin_stores(layout: Layout, config: ClusterConfig, saved: str) -> None:
-    """Each member's folder, as its process will look for it."""
+    """Initialize each etcd member's data directory from the snapshot."""
     from argosy.etcd.config import Config
     from argosy.etcd.snapshot_file.restore import begin_folder
 

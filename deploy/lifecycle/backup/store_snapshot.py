@@ -1,4 +1,4 @@
-"""A snapshot of a running cluster's store, asked for as `etcdctl snapshot save` does."""
+"""Streams a snapshot of a running cluster's etcd, as `etcdctl snapshot save` does."""
 
 from __future__ import annotations
 
@@ -11,20 +11,17 @@ from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Channel, Network, RpcError, Tls
 
 SAVE_STORE: Final = "save-store"
-"""What the process of an API only is asked for, as its store is within it."""
+"""The control socket operation that saves an API-only cluster's in-process etcd."""
 ANSWER_S: Final = 10.0
 PIECE_S: Final = 60.0
 
 
 class StoreAway(UserError):
-    """No member of the store answers, or none has a majority; the message says what the last one said."""
+    """No etcd member responds with a quorum. The message includes the last error."""
 
 
 async def pieces(network: Network, addresses: Sequence[str], tls: Tls) -> AsyncIterator[tuple[int, bytes]]:
-    """The whole file's size and a piece of it, from a member that has all that was acknowledged before this call.
-
-    Raises StoreAway.
-    """
+    """Yield the snapshot's total size with each chunk. It includes all acknowledged writes. Raises StoreAway."""
     channel, address = await _answering(network, addresses, tls)
     size_bytes = 0
     request = pb.SnapshotRequest().SerializeToString()
@@ -43,7 +40,7 @@ async def pieces(network: Network, addresses: Sequence[str], tls: Tls) -> AsyncI
 
 
 async def _answering(network: Network, addresses: Sequence[str], tls: Tls) -> tuple[Channel, str]:
-    """The first member that answers a consistent read. Raises StoreAway."""
+    """Connect to the first member that serves a linearizable read. Raises StoreAway if none does."""
     problem = "it has no members"
     request = pb.RangeRequest(key=b"\0", count_only=True).SerializeToString()
     for address in addresses:

@@ -1,1 +1,1 @@
-"""What lets a command be killed at any step, and keeps the next one from trusting what it has left."""
+"""Makes it safe to kill a command at any step, by keeping the next one from trusting half-finished work."""

@@ -1,1 +1,1 @@
-"""Certificates of a cluster, their renewal, and the kubeconfigs that have them."""
+"""Issues and renews a cluster's certificates, and maintains the kubeconfigs that hold them."""

@@ -1,10 +1,10 @@
-"""A cluster's certificates: made once, completed when members are added, renewed before they end.
+"""Issues a cluster's certificates, adds those of new members, and renews them before they expire.
 
-Who is who is in docs/internals/processes.md. Files: `pki/NAME.crt|.key` in the cluster's state folder, and in
-`nodes/N/pki` what is shown to a node. A machine that is a node of a control plane elsewhere has none of this: it got
-its certificates from there (`argosy.deploy.join.bootstrap`).
+docs/internals/processes.md lists the identities. The files are `pki/NAME.crt|.key` in the state directory, and
+`nodes/N/pki` for those mounted into a node. A joined machine gets its certificates from the control plane instead
+(`argosy.deploy.join.bootstrap`).
 
-A renewed certificate is for the same key. So one file is replaced at once, and whoever reads the two has a pair.
+Renewal keeps the key, so only one file is replaced and readers always see a matching pair.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ from argosy.host import Host
 from argosy.wire import pki
 
 RENEW_AT: Final = 2 / 3
-"""Of its life: a certificate of a year is renewed four months before it ends."""
+"""The fraction of its lifetime after which a certificate is renewed."""
 WARN_S: Final = 30 * 86400.0
 WARN_AT: Final = 11 / 12
-"""Of the life of those that have less than a year."""
+"""The fraction of its lifetime after which a warning is due, for certificates valid for under a year."""
 Keep = Callable[..., None]
-"""`_keep` with a cluster's clock and life of certificates."""
+"""`_keep` with the host and certificate lifetime already bound."""
 
 _MASTERS: Final = ("system:masters",)
 _CLIENTS: dict[str, tuple[str, tuple[str, ...]]] = {
@@ -49,7 +49,7 @@ _CLIENTS: dict[str, tuple[str, tuple[str, ...]]] = {
 
 
 def ensure(layout: Layout, config: ClusterConfig, topology: Topology, host: Host) -> None:
-    """Make what is missing or about to end, where the control plane is. Raises OSError."""
+    """Issue the certificates that are missing or due for renewal, on a control plane only. Raises OSError."""
     if not config.has_control_plane:
         return
     authority = _authority(layout, "ca", f"argosy-{config.name}", host)
@@ -57,13 +57,13 @@ def ensure(layout: Layout, config: ClusterConfig, topology: Topology, host: Host
     for name, (common_name, groups) in _CLIENTS.items():
         keep(f"{layout.pki}/{name}", partial(authority.issue, common_name, organizations=groups))
     if config.endpoint is not None:
-        # Of the group whose requests never wait behind others': the virtual IP depends on them.
+        # Requests from system:masters are never queued, which the virtual IP depends on.
         keep(f"{layout.pki}/failover", partial(authority.issue, "system:argosy-failover", organizations=_MASTERS))
     hosts = api_hosts(config, topology)
     keep(f"{layout.pki}/apiserver", partial(_api_server, authority, hosts), hosts)
     for name, hosts in _server_names(config, topology).items():
         keep(f"{layout.pki}/{name}", partial(authority.issue, hosts[0], hosts=hosts, server=True, client=False))
-    # An authority of its own: whoever holds one of its certificates may speak for anybody to aggregated API servers.
+    # A separate CA, because its certificates can impersonate any user to aggregated API servers.
     front = _authority(layout, "front-proxy-ca", f"argosy-{config.name}-front-proxy", host)
     keep(f"{layout.pki}/front-proxy-client", partial(front.issue, "front-proxy-client"))
     if config.serves_externalgrpc:
@@ -75,13 +75,13 @@ def ensure(layout: Layout, config: ClusterConfig, topology: Topology, host: Host
     if not config.etcd_servers:
         _ensure_stores(layout, topology, ensure_store_client(layout, config, host), keep)
     for node in config.nodes:
-        # The folder of one that leaves may already be gone, and is not to come again.
+        # Do not recreate the directory of a node that is being removed.
         if not node.leaving:
             _ensure_node(layout, node, topology.nodes[node.name].ips, authority, keep)
 
 
 def ensure_store_client(layout: Layout, config: ClusterConfig, host: Host) -> pki.Authority:
-    """By which API servers and commands ask the store. Gives the store's authority. Raises OSError."""
+    """Ensure the etcd client certificate of API servers and commands, and return etcd's CA. Raises OSError."""
     authority = _authority(layout, "etcd-ca", f"argosy-{config.name}-etcd", host)
     make = partial(authority.issue, "kube-apiserver-etcd-client")
     _keep(host, config.certificate_life_s, f"{layout.pki}/apiserver-etcd-client", make)
@@ -89,8 +89,10 @@ def ensure_store_client(layout: Layout, config: ClusterConfig, host: Host) -> pk
 
 
 def ending(layout: Layout, config: ClusterConfig, host: Host) -> dict[str, float]:
-    """Files that end within a month, and when, in Unix seconds: those of authorities, which nobody renews, and what
-    should have been renewed long ago. Files that cannot be read are passed over."""
+    """Return the certificate files that expire soon, with their expiry in Unix seconds, skipping unreadable ones.
+
+    These are CAs, which are never renewed, and certificates whose renewal is long overdue.
+    """
     folders = [layout.pki]
     if not config.has_control_plane:
         (node,) = config.nodes
@@ -105,7 +107,7 @@ def ending(layout: Layout, config: ClusterConfig, host: Host) -> dict[str, float
 
 
 def _server_names(config: ClusterConfig, topology: Topology) -> dict[str, list[str]]:
-    """Names and addresses of the control plane's further servers."""
+    """Return the SANs of the control plane's other servers, by certificate name."""
     first = ipaddress.ip_address(first_hollow_ips(config)[0])
     hollow = [str(first + number) for number in range(config.hollow_nodes)]
     return {
@@ -117,7 +119,7 @@ def _server_names(config: ClusterConfig, topology: Topology) -> dict[str, list[s
 
 
 def _ensure_node(layout: Layout, node: NodeConfig, ips: Sequence[str], authority: pki.Authority, keep: Keep) -> None:
-    """What one node is shown: the agent's and proxy's identities, and the certificate of its HTTPS server."""
+    """Ensure a node's certificates: the kubelet's and proxy's client identities, and the kubelet's serving one."""
     folder = f"{layout.node(node.name)}/pki"
     pki.write_file(f"{folder}/ca.crt", authority.certificate, 0o644)
     user = f"system:node:{node.name}"
@@ -127,7 +129,7 @@ def _ensure_node(layout: Layout, node: NodeConfig, ips: Sequence[str], authority
 
 
 def api_hosts(config: ClusterConfig, topology: Topology) -> list[str]:
-    """Every name and address that the API server is called by."""
+    """Return every name and address by which clients reach the API server."""
     service = ["kubernetes", "kubernetes.default", "kubernetes.default.svc"]
     service_ip = str(ipaddress.ip_network(config.service_ranges[0])[1])
     machine = [] if config.is_on_lan else [socket.gethostname()]
@@ -141,7 +143,7 @@ def api_hosts(config: ClusterConfig, topology: Topology) -> list[str]:
 
 
 def _api_server(authority: pki.Authority, hosts: list[str], *, key: bytes, life_s: float) -> pki.KeyPair:
-    """The authority goes along in the handshake: a machine that joins knows only the hash of its key."""
+    """Issue the API server's certificate with the CA appended, as a joining machine knows only the CA's key hash."""
     identity = authority.issue("kube-apiserver", hosts=hosts, server=True, client=False, key=key, life_s=life_s)
     return pki.KeyPair(identity.certificate + authority.certificate, identity.key)
 
@@ -153,9 +155,10 @@ def _ensure_stores(layout: Layout, topology: Topology, authority: pki.Authority,
 
 
 def _ensure_externalgrpc(layout: Layout, config: ClusterConfig, topology: Topology, host: Host, keep: Keep) -> None:
-    """With an authority of its own, as every node has a certificate of the cluster's, and is not to remove others.
+    """Issue the externalgrpc certificates from a separate CA, so that nodes cannot use theirs to remove other nodes.
 
-    `externalgrpc.yaml` is the `--cloud-config` of a cluster autoscaler on this machine."""
+    This also writes `externalgrpc.yaml`, the `--cloud-config` for a cluster autoscaler on this machine.
+    """
     authority = _authority(layout, "externalgrpc-ca", f"argosy-{config.name}-externalgrpc", host)
     files, hosts = f"{layout.pki}/externalgrpc", [item.ip for item in topology.control]
     keep(f"{files}-server", partial(authority.issue, hosts[0], hosts=hosts, server=True, client=False), hosts)
@@ -181,7 +184,7 @@ def _authority(layout: Layout, name: str, common_name: str, host: Host) -> pki.A
 
 
 def _keep(host: Host, life_s: float, path: str, make: Callable[..., pki.KeyPair], hosts: Sequence[str] = ()) -> None:
-    """`make` gives a certificate for a `key` (empty: a new one) that ends after `life_s`; it is to name `hosts`."""
+    """Reissue the certificate at `path` with `make` if it is missing, due for renewal or lacks any of `hosts`."""
     key = b""
     try:
         found = pki.KeyPair.read(path)

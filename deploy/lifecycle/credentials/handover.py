@@ -1,6 +1,6 @@
-"""What a control plane gives one that joins: keys, configuration, the files that flags name, where the others are.
+"""Transfers keys, configuration, files named by flags and the peer list to a joining control plane.
 
-These are the files that a backup has, and they are put in place as a restore does.
+These are the files of a backup, and they are installed as in a restore.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from argosy.wire import pki
 
 
 def pack(layout: Layout, config: ClusterConfig) -> Bundle:
-    """Raises StoreError, OSError."""
+    """Collect the files for a joining control plane. Raises StoreError or OSError."""
     paths = dict(cluster_files.files(layout, config, with_images=False))
     paths[os.path.basename(layout.config_file)] = layout.config_file
     files = {name: Path(path).read_bytes() for name, path in paths.items()}
@@ -28,21 +28,21 @@ def pack(layout: Layout, config: ClusterConfig) -> Bundle:
 
 
 def unpack(bundle: Bundle, layout: Layout, address: str) -> ClusterConfig:
-    """Write the files; gives the configuration as it is for this machine, but for its store member.
+    """Write the bundle's files and return this machine's configuration, still without its own etcd member.
 
-    Raises ConfigError, OSError.
+    Raises ConfigError or OSError.
     """
     for name, content in bundle.files.items():
         path = os.path.normpath(f"{layout.state}/{name}")
         if not path.startswith(f"{layout.state}/"):
             raise ConfigError(f"the token brings a file {name!r}, which is none of a cluster")
-        if path != layout.config_file:  # whoever finds that starts what it says
+        if path != layout.config_file:  # saving it would make the cluster startable too early
             pki.write_file(path, content, 0o644 if name.endswith((".crt", ".pub")) else 0o600)
     try:
         theirs = cluster.parse(bundle.files[os.path.basename(layout.config_file)])
     except (ValueError, TypeError, KeyError):
         raise ConfigError("the control plane that made the token runs a newer release: install that here") from None
-    # Its manifests are files of that machine, and applied already.
+    # The manifests are files on the other machine, and have already been applied.
     return replace(
         cluster_files.moved(theirs, Layout(bundle.cluster), layout), name=layout.name, address=address, manifests=()
     )

@@ -1,7 +1,7 @@
-"""The user's kubeconfig: a context per cluster, merged in at `up` and taken out at `down`, the rest left as it is.
+"""Adds a cluster's context to a kubeconfig at `up` and removes it at `down`, leaving the rest untouched.
 
-Which file, its lock, and that links stay: all as kubectl has it, which may change the file at the same moment.
-`user_kubeconfigs` calls this for the command line; nothing else writes that file.
+File selection, locking and symlink handling match kubectl's, which may write the file concurrently. This is the only
+writer, and the CLI calls it through `user_kubeconfigs`.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ Content = dict[str, Any]
 KEY: Final = "client-key-data"
 LISTS: Final = ("clusters", "users", "contexts")
 LOCK_S: Final = 5.0
-"""For a lock that others hold while they write a file."""
+"""How long to wait for another writer's lock."""
 _CANNOT_REPLACE: Final = (errno.EBUSY, errno.EPERM, errno.EACCES)
-"""A file that is mounted by itself, as into containers, or another's that may be written."""
+"""The errors from replacing a file that is bind-mounted, or is writable but owned by another user."""
 
 
 class KubeconfigError(UserError):
@@ -35,7 +35,7 @@ class KubeconfigError(UserError):
 
 
 def entry(cluster: str, server: str, layout: Layout) -> Content:
-    """A kubeconfig of one cluster with the administrator's credentials. Raises OSError."""
+    """Return a kubeconfig for one cluster with the administrator's credentials. Raises OSError."""
     name = context_name(cluster)
 
     def data(file_name: str) -> str:
@@ -54,7 +54,7 @@ def entry(cluster: str, server: str, layout: Layout) -> Content:
 
 
 def merge(file: str, added: Content) -> None:
-    """Put `added`'s entries into `file`, in the place of those with their names, and make its context current."""
+    """Merge `added` into `file`, replacing entries of the same name, and make its context current."""
     with _lock(file):
         existing = _read(file)
         for key in LISTS:
@@ -65,7 +65,7 @@ def merge(file: str, added: Content) -> None:
 
 
 def renew(file: str, renewed: Content) -> None:
-    """Exchange a user's certificate, if there is one of the same name and key."""
+    """Replace the certificate of the user entry that has the same name and key, if there is one."""
     if not os.path.exists(file):
         return
     (mine,) = renewed["users"]
@@ -80,10 +80,7 @@ def renew(file: str, renewed: Content) -> None:
 
 
 def remove(file: str, cluster: str) -> bool:
-    """Take a cluster's entries out; a file that then holds nothing is removed, unless a link leads to it.
-
-    True when something was there.
-    """
+    """Remove a cluster's entries and return whether there were any. An emptied file is deleted unless symlinked."""
     if not os.path.exists(file):
         return False
     name = context_name(cluster)
@@ -100,10 +97,10 @@ def remove(file: str, cluster: str) -> bool:
         else:
             try:
                 os.unlink(file)
-            except OSError:  # it is a mount
+            except OSError:  # the file is a mount point
                 _write(file, existing)
     folder = os.path.dirname(file)
-    if os.path.basename(folder) == ".kube":  # any other is a user's own, though it be empty
+    if os.path.basename(folder) == ".kube":  # keep any other directory, even if empty
         with contextlib.suppress(OSError):
             os.rmdir(folder)
     return True
@@ -133,7 +130,7 @@ def _read(file: str) -> Content:
 
 
 def _write(file: str, config: Content) -> None:
-    """Where links lead to; who owns the file and who may read it stays."""
+    """Write a kubeconfig, following symlinks and preserving its owner and mode."""
     text = yaml_io.dump(config, sort_keys=False).decode()
     file = os.path.realpath(file)
     before = os.stat(file) if os.path.exists(file) else None
@@ -149,7 +146,7 @@ def _write(file: str, config: Content) -> None:
 
 
 def _replace(file: str, text: str, before: os.stat_result | None) -> None:
-    """At once, so that nobody reads a half, and a full disk leaves the old one."""
+    """Replace the file atomically, so that readers never see half of it and a full disk leaves the old one."""
     with atomic_file.replacing(file, 0o600, suffix=".argosy-new") as stream:
         if before is not None:
             os.fchown(stream.fileno(), before.st_uid, before.st_gid)
@@ -159,7 +156,7 @@ def _replace(file: str, text: str, before: os.stat_result | None) -> None:
 
 @contextlib.contextmanager
 def _lock(file: str) -> Iterator[None]:
-    """One writer at a time, kubectl among them."""
+    """Hold the lock file that kubectl also uses."""
     os.makedirs(os.path.dirname(file), mode=0o700, exist_ok=True)
     with contextlib.ExitStack() as stack:
         try:

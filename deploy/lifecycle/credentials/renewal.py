@@ -1,8 +1,8 @@
-"""Renews a cluster's certificates while it runs, and the copies of them in kubeconfigs.
+"""Renews a running cluster's certificates and their copies in kubeconfigs.
 
-Whoever keeps the cluster's processes runs `keep`, which starts this module as a program every few weeks: a supervisor
-is to stay small, and the kubeconfigs of others are changed by forks. Processes take renewed files by themselves
-(`argosy.wire.renewed_tls`). On a machine that joined, the agent sees to the certificates.
+The supervisor runs `keep`, which starts this module as a subprocess every few weeks, because the supervisor should
+stay small and changing other users' kubeconfigs requires forking. Processes reload renewed files themselves
+(`argosy.wire.renewed_tls`). On a joined machine, the kubelet renews the certificates.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ from argosy.deploy.spec.layout import Layout
 from argosy.host import Clock, real_host
 
 LOOKS: Final = 20
-"""In a certificate's life; of a year, every 18 days."""
+"""The number of checks per certificate lifetime: every 18 days for one year."""
 POLL_S: Final = 60.0
-"""A timer does not run while a machine sleeps, but the calendar does."""
+"""How often to read the wall clock, because timers stop while the machine is suspended."""
 MOST_S: Final = 30.0
 
 log = logs.get("deploy.renewal")
 
 
 async def keep(layout: Layout, config: ClusterConfig, clock: Clock, environment: Mapping[str, str]) -> None:
-    """Until cancelled. What is due when a cluster starts was seen to by whoever starts it."""
+    """Renew certificates periodically until cancelled. Cluster startup has already renewed those that were due."""
     pause_s = config.certificate_life_s / LOOKS
     looked_s = clock.now()
     while config.has_control_plane:
@@ -40,7 +40,7 @@ async def keep(layout: Layout, config: ClusterConfig, clock: Clock, environment:
 
 
 def _renew_apart(layout: Layout, environment: Mapping[str, str]) -> bool:
-    """Whether it was done; otherwise it is tried again soon."""
+    """Run the renewal in a subprocess and return whether it succeeded."""
     line = [sys.executable, "-m", "argosy.deploy.lifecycle.credentials.renewal", layout.name]
     try:
         done = subprocess.run(
@@ -56,7 +56,7 @@ def _renew_apart(layout: Layout, environment: Mapping[str, str]) -> bool:
 
 
 def renew(layout: Layout) -> None:
-    """Raises BlockingIOError while a command changes the cluster, ConfigError, OSError."""
+    """Renew what is due. Raises BlockingIOError while a command holds the lock, ConfigError or OSError."""
     from argosy.deploy.lifecycle.credentials import certificates, user_kubeconfigs
     from argosy.deploy.network.network import topology_of
 

@@ -1,7 +1,6 @@
-"""Whoever typed `sudo`: a cluster's context is in their kubeconfig too, not only in root's.
+"""Keeps a cluster's context in the kubeconfig of the user who ran `sudo`, as well as in root's.
 
-Their file is changed by a process that is them. So it is theirs afterwards, and no link in their folders leads root
-anywhere.
+The user's file is written by a process running as that user, so they own it and their symlinks cannot redirect root.
 """
 
 from __future__ import annotations
@@ -23,13 +22,13 @@ from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
 
 MOST_KEPT: Final = 16
-"""Of those who have a cluster's context, the last."""
+"""How many of the most recent kubeconfig locations are remembered for renewal."""
 
 log = logs.get("deploy.user_kubeconfigs")
 
 
 def of(environment: Mapping[str, str]) -> pwd.struct_passwd | None:
-    """None without sudo, and where KUBECONFIG says which file is meant."""
+    """Return the user who ran sudo, or None without sudo or if KUBECONFIG selects the file."""
     uid = environment.get("SUDO_UID", "")
     is_roots = environment.get("KUBECONFIG") and not environment.get(places.KUBECONFIG_VARIABLE)
     if not uid.isdecimal() or int(uid) == 0 or is_roots:
@@ -41,12 +40,12 @@ def of(environment: Mapping[str, str]) -> pwd.struct_passwd | None:
 
 
 def merge(environment: Mapping[str, str], added: kubeconfig.Content) -> None:
-    """`kubeconfig.merge` into root's file and theirs. Raises KubeconfigError."""
+    """Merge `added` into the kubeconfigs of root and the sudo user. Raises KubeconfigError."""
     _for_each(environment, lambda one: kubeconfig.merge(places.kubeconfig(one), added))
 
 
 def publish(environment: Mapping[str, str], layout: Layout, server: str) -> None:
-    """Put a cluster's context there, and remember where it is. Raises KubeconfigError, OSError."""
+    """Add a cluster's context to both kubeconfigs and remember their location. Raises KubeconfigError or OSError."""
     merge(environment, kubeconfig.entry(layout.name, server, layout))
     forget_kinds(environment, server)
     here = {
@@ -59,8 +58,9 @@ def publish(environment: Mapping[str, str], layout: Layout, server: str) -> None
 
 
 def forget_kinds(environment: Mapping[str, str], server: str) -> None:
-    """kubectl remembers for hours which kinds a server has, by its address: they may have been an earlier cluster's,
-    or be gone (client-go `discovery/cached/disk`, `computeDiscoverCacheDir` of cli-runtime). Raises KubeconfigError.
+    """Delete kubectl's discovery cache for a server address, which can stay stale for hours. Raises KubeconfigError.
+
+    See client-go's `discovery/cached/disk` and cli-runtime's `computeDiscoverCacheDir`.
     """
     name = re.sub(r"[^\w.]", "_", server.partition("://")[2], flags=re.ASCII)
 
@@ -72,7 +72,7 @@ def forget_kinds(environment: Mapping[str, str], server: str) -> None:
 
 
 def renew(layout: Layout) -> None:
-    """Give all who have the administrator's certificate the one that there is now. Raises OSError."""
+    """Update the administrator's certificate in every remembered kubeconfig. Raises OSError."""
     renewed = kubeconfig.entry(layout.name, "", layout)
     for environment in _known(layout):
         try:
@@ -91,7 +91,7 @@ def _known(layout: Layout) -> list[dict[str, str]]:
 
 
 def remove(environment: Mapping[str, str], cluster: str) -> None:
-    """`kubeconfig.remove` from every file of both. Raises KubeconfigError."""
+    """Remove a cluster from all kubeconfigs of root and the sudo user. Raises KubeconfigError."""
 
     def change(one: Mapping[str, str]) -> None:
         for file in places.kubeconfigs(one):
@@ -112,7 +112,7 @@ def _for_each(environment: Mapping[str, str], change: Callable[[Mapping[str, str
 
 
 def _as(user: pwd.struct_passwd, work: Callable[[], object]) -> None:
-    """Raises KubeconfigError with what went wrong."""
+    """Run `work` in a forked process as `user`. Raises KubeconfigError if it fails."""
     reader, writer = os.pipe()
     pid = os.fork()
     if pid == 0:

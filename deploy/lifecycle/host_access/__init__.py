@@ -1,1 +1,1 @@
-"""How this machine reaches what runs in a cluster: published ports, addresses, URLs."""
+"""Access from the host to workloads in a cluster: published ports, addresses and URLs."""

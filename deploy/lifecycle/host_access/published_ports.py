@@ -1,7 +1,7 @@
-"""What a cluster takes of this machine's network so that people reach it: a range for its LAN, and published ports.
+"""Allocates and checks what a cluster takes from the host's network: its LAN's CIDR and its published ports.
 
-Settled once, when the cluster is made, and checked before each start: what is in use is refused by its flag, before
-anything runs.
+They are chosen when the cluster is created and checked before each start. A conflict is reported, naming the flag,
+before anything runs.
 """
 
 from __future__ import annotations
@@ -29,18 +29,18 @@ ANYWHERE: Final = "0.0.0.0"  # noqa: S104  # compared with, not listened on
 
 @dataclass(frozen=True)
 class Published:
-    """A port of this machine that a cluster is to have."""
+    """A host port that a cluster needs."""
 
     flag: str
-    """Where it was asked for, with its value."""
+    """The flag that requested it, with its value."""
     address: str
     port: int
     protocol: str = "TCP"
     advice: str = ""
-    """What helps where it is in use, if that is more than to choose another."""
+    """Specific advice to show if the port is in use."""
 
     def meets(self, other: Published) -> bool:
-        """Whether only one of them can be there."""
+        """Return whether the two ports conflict."""
         both = (self.address, other.address)
         is_alike = family_of(self.address) == family_of(other.address)
         shares = self.address == other.address or (ANYWHERE in both and is_alike) or "::" in both
@@ -48,9 +48,9 @@ class Published:
 
 
 def settle(config: ClusterConfig) -> ClusterConfig:
-    """A new cluster with its range, and with a port of its ingress where none was asked for.
+    """Return a new cluster's configuration with its LAN and, if needed, an ingress port chosen.
 
-    The caller sees to it that one cluster at a time is settled. Raises ConfigError naming the flag that cannot be.
+    The caller must serialize calls across clusters. Raises ConfigError naming the offending flag.
     """
     _check_nodes(config)
     config = with_ingress_port(config)
@@ -59,17 +59,14 @@ def settle(config: ClusterConfig) -> ClusterConfig:
 
 
 def with_ingress_port(config: ClusterConfig) -> ClusterConfig:
-    """An ingress has one, whether it was asked for or not; where there is none, nobody keeps its port."""
+    """Choose an ingress port if the ingress needs one, or release it if the ingress is disabled."""
     if config.ingress and not config.ingress_port:
         return replace(config, ingress_port=_free_port(config))
     return config if config.ingress else replace(config, ingress_port=0)
 
 
 def check_start(layout: Layout, config: ClusterConfig) -> None:
-    """Before a supervisor starts. What one that was killed has left running has its ports, and is taken over.
-
-    Raises ConfigError as `check_ports` does.
-    """
+    """Check the ports before a supervisor starts, unless it will adopt their processes. Raises ConfigError."""
     if os.path.exists(layout.children_file):
         return
     advice = "`ss -lntup` shows who has it"
@@ -80,16 +77,13 @@ def check_start(layout: Layout, config: ClusterConfig) -> None:
 
 
 def check_change(before: ClusterConfig, after: ClusterConfig) -> None:
-    """Of a cluster that may run: what it has listens already. Raises ConfigError as `settle` does."""
+    """Check a changed configuration, allowing the ports that the cluster already holds. Raises ConfigError."""
     _check_nodes(after)
     check_ports(after, held=list(_published(before)))
 
 
 def check_ports(config: ClusterConfig, advice: str = "choose another", held: Collection[Published] = ()) -> None:
-    """Published ports are free, but for those that are held, and each is asked for once.
-
-    Raises ConfigError naming the flag, with the advice.
-    """
+    """Raise ConfigError, naming the flag, unless each published port is unique and either free or in `held`."""
     seen = [Published(f"--port {config.port}", LOOPBACK, config.port)]
     for item in _published(config):
         for other in seen:
@@ -119,7 +113,7 @@ def _registry_advice(config: ClusterConfig) -> str:
 
 
 def _problem(item: Published) -> str:
-    """Why nobody can listen there now; empty: it is free."""
+    """Return why the port cannot be bound, or an empty string if it is free."""
     try:
         netns.listening("", item.address, item.port, item.protocol).close()
     except OSError as error:
@@ -133,7 +127,7 @@ def _problem(item: Published) -> str:
 
 
 def _check_nodes(config: ClusterConfig) -> None:
-    """What is published leads somewhere. Raises ConfigError."""
+    """Raise ConfigError if a port mapping has no node to forward to."""
     names = [item.name for item in config.nodes]
     for item in config.port_mappings:
         if item.node and item.node not in names:
@@ -143,7 +137,7 @@ def _check_nodes(config: ClusterConfig) -> None:
 
 
 def _free_port(config: ClusterConfig) -> int:
-    """For the ingress; those of clusters that are stopped are theirs. Raises ConfigError."""
+    """Return a free ingress port, avoiding those of stopped clusters too. Raises ConfigError if there is none."""
     taken = [Published("", LOOPBACK, config.port), *_published(config)]
     for name in cluster.clusters():
         try:

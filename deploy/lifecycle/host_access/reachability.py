@@ -1,4 +1,4 @@
-"""What this machine reaches of a cluster that has started: `argosy up` and `argosy addons add ingress` tell it."""
+"""Reports how the host reaches a started cluster, for `argosy up` and `argosy addons add ingress`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from argosy.deploy.spec.processes import local_domain
 
 
 def tell(layout: Layout, config: ClusterConfig) -> None:
-    """Print what nobody can know of a cluster that has started: its ports, and what does not work."""
+    """Print the cluster's ingress and registry addresses, and any limits on reaching it."""
     if config.ingress_port:
         print(
             f"Ingresses answer at http://HOST.{local_domain(config)}:{config.ingress_port} for each HOST of theirs."
@@ -26,7 +26,7 @@ def tell(layout: Layout, config: ClusterConfig) -> None:
 
 
 def limits(layout: Layout, config: ClusterConfig) -> str:
-    """Empty: the cluster's addresses answer from this machine."""
+    """Return why the host cannot reach the cluster's addresses, or an empty string if it can."""
     if not config.is_on_lan or machine_link.is_there(layout):
         return ""
     try:

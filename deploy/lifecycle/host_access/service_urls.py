@@ -1,7 +1,7 @@
-"""Under which URLs a Service or an Ingress answers from this machine: what `argosy service url` prints.
+"""Finds the URLs at which the host reaches a Service or Ingress, for `argosy service url`.
 
-A Service answers by its load balancer's address or by a node's, as this machine reaches the cluster's LAN. What has
-no such address, or where the machine has no way there, is `Carried`: somebody leads a port of this machine to it.
+A Service is reached through its load balancer or a node on the cluster's LAN. A port with no reachable address is
+returned as `Carried`, and the caller must forward a host port to it.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 LOCALHOST: Final = "localhost"
-"""What controllers made for kind say of their Ingresses: there, ports of the machine lead to their node."""
+"""The Ingress address that controllers made for kind report, where host ports are forwarded to their node."""
 KINDS: Final = {
     "service": ("service", "services", "svc"),
     "ingress": ("ingress", "ingresses", "ing"),
@@ -36,23 +36,23 @@ KINDS: Final = {
 
 
 class NoUrlError(UserError):
-    """Nothing would answer; the message says why, and what to do."""
+    """No URL would work. The message says why and what to do."""
 
 
 @dataclass(frozen=True)
 class Url:
-    """One that answers from this machine."""
+    """A URL that is reachable from the host."""
 
     name: str
-    """The port's name or number; of an Ingress, the host."""
+    """The port's name or number, or an Ingress's host name."""
     url: str
     hint: str = ""
-    """A command that asks by the host's own name."""
+    """A curl command that sends the Ingress's real host name."""
 
 
 @dataclass(frozen=True)
 class Carried:
-    """A port of a Service that no address of this machine leads to."""
+    """A Service port that the host cannot reach without forwarding."""
 
     name: str
     scheme: str
@@ -67,13 +67,13 @@ class Ways:
 
     config: ClusterConfig
     lan: bool
-    """Whether it reaches the addresses of nodes and load balancers."""
+    """Whether the host can reach the addresses of nodes and load balancers."""
     nodes: Sequence[JsonObject] = ()
-    """Nodes that run."""
+    """The running nodes."""
 
 
 async def find(layout: Layout, config: ClusterConfig, name: str, namespace: str, https: bool) -> list[Url | Carried]:
-    """For `NAME`, `service/NAME` or `ingress/NAME`. Raises NoUrlError, ApiError."""
+    """Return the URLs for `NAME`, `service/NAME` or `ingress/NAME`. Raises NoUrlError or ApiError."""
     word, _, rest = name.rpartition("/")
     kind = next((kind for kind, names in KINDS.items() if word.lower() in names), "")
     if not rest or not namespace or (word and not kind):
@@ -110,14 +110,14 @@ def _reaches(layout: Layout, config: ClusterConfig) -> bool:
 
 
 async def _ready(api: Client, namespace: str, services: Collection[str]) -> list[JsonObject]:
-    """Ready endpoints of Services."""
+    """Return the ready endpoints of these Services."""
     labels = f"{SERVICE_LABEL} in ({','.join(services)})"
     found = (await api.endpointslices.list(namespace=namespace, labels=labels)).items if services else []
     return [endpoint for item in found for endpoint in item.get("endpoints") or () if is_ready(endpoint)]
 
 
 async def _nodes(api: Client, config: ClusterConfig) -> list[JsonObject]:
-    """Those that answer: hollow ones never do, and of one that crashed the API may not know yet."""
+    """Return the Ready nodes, excluding hollow ones and crashed ones that the API has not noticed yet."""
     down = {item.name for item in config.nodes if not item.is_wanted}
     key, _, value = HOLLOW_LABEL.partition("=")
     found = (await api.nodes.list()).items
@@ -132,7 +132,7 @@ async def _nodes(api: Client, config: ClusterConfig) -> list[JsonObject]:
 
 
 def of_service(service: JsonObject, ready: Sequence[JsonObject], ways: Ways, *, https: bool) -> list[Url | Carried]:
-    """One for each port. Raises NoUrlError."""
+    """Return a URL or forwarding target for each port of a Service. Raises NoUrlError."""
     spec, shown = meta.spec(service), f"Service {meta.key(service)}"
     if spec.get("type") == "ExternalName":
         raise NoUrlError(f"{shown} is another name for {spec.get('externalName')}, which is not of the cluster")
@@ -177,7 +177,7 @@ def _scheme(port: JsonObject, https: bool) -> str:
 
 
 def _node_address(service: JsonObject, ready: Sequence[JsonObject], ways: Ways) -> str:
-    """Of a node that answers at the Service's node ports; empty: none does."""
+    """Return the address of a node that serves the Service's node ports, or an empty string."""
     local = meta.spec(service).get("externalTrafficPolicy") == "Local"
     family = family_of(str(meta.spec(service).get("clusterIP") or ""))
     holders = {item.get("nodeName") for item in ready}
@@ -193,7 +193,7 @@ def _node_address(service: JsonObject, ready: Sequence[JsonObject], ways: Ways) 
 
 
 def _backends(ingress: JsonObject) -> list[str]:
-    """Names of the Services that it leads to."""
+    """Return the names of an Ingress's backend Services."""
     spec = meta.spec(ingress)
     paths = [path for rule in spec.get("rules") or () for path in (rule.get("http") or {}).get("paths") or ()]
     found = [spec.get("defaultBackend") or {}, *(path.get("backend") or {} for path in paths)]
@@ -201,7 +201,7 @@ def _backends(ingress: JsonObject) -> list[str]:
 
 
 def of_ingress(ingress: JsonObject, ready: Sequence[JsonObject], ways: Ways, *, https: bool) -> Iterator[Url]:
-    """One for each host. Raises NoUrlError."""
+    """Yield a URL for each host of an Ingress. Raises NoUrlError."""
     shown, config = f"Ingress {meta.key(ingress)}", ways.config
     found = (meta.status(ingress).get("loadBalancer") or {}).get("ingress") or ()
     addresses = [str(item.get("ip") or item.get("hostname")) for item in found]
@@ -239,7 +239,7 @@ def of_ingress(ingress: JsonObject, ready: Sequence[JsonObject], ways: Ways, *, 
 
 
 def _published(config: ClusterConfig, shown: str, port: int) -> str:
-    """Where this machine leads to a node's port. Raises NoUrlError."""
+    """Return the host address that is forwarded to a node's port. Raises NoUrlError if there is none."""
     for item in config.port_mappings:
         if (item.port, item.protocol) == (port, "TCP"):
             return host_port(item.address, item.host_port)
@@ -249,7 +249,7 @@ def _published(config: ClusterConfig, shown: str, port: int) -> str:
 
 
 def _hosts(spec: JsonObject) -> dict[str, str]:
-    """Hosts with the first path of each; patterns are no paths to ask for."""
+    """Return each host with its first path, using `/` instead of a path that looks like a pattern."""
     found: dict[str, str] = {}
     nothing: list[JsonObject] = [{}]
     for rule in spec.get("rules") or nothing:
@@ -265,7 +265,7 @@ def _has_tls(spec: JsonObject, host: str) -> bool:
 
 
 def way_in(layout: Layout, config: ClusterConfig) -> str:
-    """The network namespace of a node, from which Services' own addresses answer; empty: this machine's.
+    """Return a node's network namespace from which to reach cluster IPs, or empty for the host's.
 
     Raises NoUrlError.
     """

@@ -1,1 +1,1 @@
-"""The store's members and health, while its cluster runs."""
+"""Manages and inspects the etcd members of a running cluster."""

@@ -1,4 +1,4 @@
-"""The store's Cluster service as commands ask it: who the members are, and one change, tried until it is taken."""
+"""A client of etcd's Cluster service for the CLI, which lists members and retries membership changes."""
 
 from __future__ import annotations
 
@@ -21,16 +21,16 @@ from argosy.wire.rpc import Code, RpcError, Tls
 M = TypeVar("M", bound=Message)
 
 PATIENCE_S: Final = 60.0
-"""For a store that is not well enough yet: its members must have been linked for 5 s."""
+"""How long to retry while etcd is unhealthy. It needs its members connected for 5 s before a change."""
 CATCHING_UP_S: Final = 600.0
 CALL_S: Final = 10.0
 RETRY_S: Final = 0.2
 REFUSED_S: Final = 5.0
-"""For what is mostly refused for good, but also while a new member has yet to say where it serves."""
+"""How long to retry FAILED_PRECONDITION, which is permanent unless a new member has yet to publish its URLs."""
 
 
 class StoreError(UserError):
-    """The store did not take a change; the message says why."""
+    """etcd did not accept a change. The message says why."""
 
 
 def peer_url(member: StorePlace) -> str:
@@ -38,10 +38,10 @@ def peer_url(member: StorePlace) -> str:
 
 
 class Store:
-    """At whichever member answers. Use it by `async with`."""
+    """A client that fails over between etcd members. Use it with `async with`."""
 
     def __init__(self, layout: Layout, addresses: Sequence[str]) -> None:
-        """`addresses` are HOST:PORT for clients. Raises OSError."""
+        """Connect to the members' client `addresses`, given as HOST:PORT. Raises OSError."""
         pki = f"{layout.pki}/apiserver-etcd-client"
         tls = Tls.load(f"{layout.pki}/etcd-ca.crt", f"{pki}.crt", f"{pki}.key")
         self._layout = layout
@@ -56,19 +56,19 @@ class Store:
             await channel.close()
 
     async def members(self, patience_s: float = PATIENCE_S, *, agreed: bool = True) -> list[pb.Member]:
-        """Unless `agreed`, as one member knows them, which needs no majority. Raises StoreError."""
+        """List the members. Unless `agreed`, return one member's view, which needs no quorum. Raises StoreError."""
         request = pb.MemberListRequest(linearizable=agreed)
         return list((await self.call("MemberList", request, pb.MemberListResponse, patience_s)).members)
 
     async def expect(self, new: StorePlace) -> pb.Member:
-        """Add a member as a learner, which does not count yet. Raises StoreError."""
+        """Add a member as a non-voting learner, unless it exists. Raises StoreError."""
         while (member := await self._at(peer_url(new))) is None:
             request = pb.MemberAddRequest(peerURLs=[peer_url(new)], isLearner=True, certificate=new.name)
             await self.call("MemberAdd", request, pb.MemberAddResponse, PATIENCE_S)
         return member
 
     async def take_in(self, new: StorePlace) -> None:
-        """It counts from when it has the log. Raises StoreError also when its process, here, does not run."""
+        """Promote a learner once it has caught up. Raises StoreError, also if its local process keeps crashing."""
         member = await self.expect(new)
         promotion = pb.MemberPromoteRequest(ID=member.ID)
         loop = asyncio.get_running_loop()
@@ -82,19 +82,19 @@ class Store:
                     raise StoreError(f"{new.name} does not run ({ended}); its log says why") from None
                 if loop.time() > deadline_s:
                     raise
-            member = await self.expect(new)  # the answer may have been lost
+            member = await self.expect(new)  # the response may have been lost
 
     async def remove(self, url: str) -> None:
-        """The member with that peer URL, if there is one. Raises StoreError."""
+        """Remove the member with this peer URL, if there is one. Raises StoreError."""
         while (member := await self._at(url)) is not None:
             try:
                 await self.call("MemberRemove", pb.MemberRemoveRequest(ID=member.ID), pb.MemberRemoveResponse)
             except StoreError:
-                if await self._at(url) is not None:  # else it was the member itself that was asked, and has ended
+                if await self._at(url) is not None:  # otherwise the member removed itself and exited
                     raise
 
     async def call(self, method: str, request: Message, answer: type[M], patience_s: float = PATIENCE_S) -> M:
-        """Try again what may pass: no leader, or members not linked for long enough. Raises StoreError."""
+        """Call a Cluster method, retrying transient errors such as a missing leader. Raises StoreError."""
         loop = asyncio.get_running_loop()
         begun_s, tried, patience_s = loop.time(), 0, time_limits.step_s(patience_s)
         patience = {

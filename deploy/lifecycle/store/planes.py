@@ -1,7 +1,7 @@
-"""The control planes of a cluster that has several: who they are, and how one comes and goes.
+"""Lists, adds and removes the control planes of a multi-machine cluster.
 
-A control plane is a machine with a member of the store, so the store's list of members is the only list of them. Each
-machine notes what it last said (`Layout.planes_file`), to know whom to ask when its own member is down.
+A control plane is a machine with an etcd member, so etcd's member list is the source of truth. Each machine caches it
+(`Layout.planes_file`) in order to find the others when its own member is down.
 """
 
 from __future__ import annotations
@@ -28,16 +28,16 @@ from argosy.deploy.spec.topology import StorePlace
 from argosy.pb import etcd_pb2 as pb
 
 ASK_S: Final = 5.0
-"""Longer than an election."""
+"""How long to wait for etcd, which must exceed an election."""
 
 
 @dataclass(frozen=True)
 class Plane:
-    """One machine."""
+    """One control-plane machine."""
 
     address: str
     member: str
-    """The name of its store member; empty until that has started."""
+    """The name of its etcd member, or empty until that has started."""
     is_joining: bool = False
 
     @property
@@ -58,19 +58,19 @@ def as_note(planes: Sequence[Plane]) -> str:
 
 
 def note(layout: Layout, planes: Sequence[Plane]) -> None:
-    """Raises OSError."""
+    """Cache the list of control planes on disk. Raises OSError."""
     write_private(layout.planes_file, as_note(planes))
 
 
 def noted(layout: Layout, config: ClusterConfig) -> list[Plane]:
-    """As they were last known; where nothing is, this one."""
+    """Return the cached control planes, or just this one if there is no cache."""
     with contextlib.suppress(FileNotFoundError, ValueError, TypeError), open(layout.planes_file, "rb") as file:
         return [Plane(**item) for item in json.load(file)]
     return [Plane(config.address, store_name(config.members_of_store[0].number))]
 
 
 def current(layout: Layout, config: ClusterConfig) -> list[Plane]:
-    """As a majority has them. Raises StoreError."""
+    """Return the control planes from a quorum read of etcd. Raises StoreError."""
 
     async def ask() -> list[Plane]:
         async with _store(layout, config) as store:
@@ -84,7 +84,7 @@ def current(layout: Layout, config: ClusterConfig) -> list[Plane]:
 
 
 def with_member(layout: Layout, config: ClusterConfig) -> ClusterConfig:
-    """The configuration of a machine that joins, with a store member whose name is free. Raises StoreError."""
+    """Return a joining machine's configuration with an unused etcd member name. Raises StoreError."""
     planes = current(layout, config)
     note(layout, planes)
     for item in planes:
@@ -107,7 +107,7 @@ def with_member(layout: Layout, config: ClusterConfig) -> ClusterConfig:
 
 
 def announce(layout: Layout, config: ClusterConfig) -> None:
-    """Have the others expect this machine's member. Raises StoreError."""
+    """Add this machine's etcd member to the cluster as a learner. Raises StoreError."""
 
     async def ask() -> None:
         async with _store(layout, config, own=False) as store:
@@ -117,9 +117,9 @@ def announce(layout: Layout, config: ClusterConfig) -> None:
 
 
 def settle(layout: Layout, config: ClusterConfig) -> None:
-    """Once its process runs, this machine's member counts, and is known by the machine's address.
+    """Promote this machine's running etcd member, or move a founder's peer URL to the machine's address.
 
-    Whatever starts a control plane calls it, so that a change that was cut off goes on. Raises StoreError.
+    Every control-plane start calls this, which resumes an interrupted change. Raises StoreError.
     """
     (member,), own = config.members_of_store, _own(layout, config)
 
@@ -144,9 +144,9 @@ def settle(layout: Layout, config: ClusterConfig) -> None:
 
 
 def leave(layout: Layout, config: ClusterConfig) -> bool:
-    """Hand everything over to the others, and have them count on this machine no more; False for the last one.
+    """Hand over to the other control planes and remove this machine's etcd member. Return False for the last one.
 
-    Raises StoreError, having changed nothing, where they would go on counting on it.
+    Raises StoreError, with nothing changed, if the member cannot be removed.
     """
     try:
         planes = current(layout, config)
@@ -169,7 +169,7 @@ def leave(layout: Layout, config: ClusterConfig) -> bool:
 
 
 def forget(layout: Layout, config: ClusterConfig, named: str) -> Plane:
-    """Remove a control plane that is gone, by its member's name or its address. Raises ConfigError, StoreError."""
+    """Remove a dead control plane by its member name or address. Raises ConfigError or StoreError."""
     planes = current(layout, config)
     gone = next((item for item in planes if named and named in (item.member, item.address)), None)
     if gone is None:

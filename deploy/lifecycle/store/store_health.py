@@ -1,6 +1,6 @@
-"""Why a store does not take writes though its processes run, and what helps: its alarms, and a majority that is away.
+"""Diagnoses why a running etcd rejects writes (an alarm or a lost quorum), and suggests a fix.
 
-`argosy status` asks, and so works where no API server answers.
+It queries etcd directly, so `argosy status` works even when no API server responds.
 """
 
 from __future__ import annotations
@@ -25,19 +25,19 @@ from argosy.wire.rpc import RpcError, Tls
 
 ASK_S: Final = 2.0
 _ALARM: Final = re.compile(r"memberID:(\d+) alarm:(\w+)")
-"""As etcd writes it among the errors of a member's status."""
+"""Matches an alarm among the errors in a member's status."""
 _MIB: Final = 1 << 20
 
 
 @dataclass(frozen=True)
 class Problem:
     members: tuple[str, ...]
-    """Those that have it."""
+    """The affected members."""
     text: str
 
 
 def problems(layout: Layout, config: ClusterConfig) -> list[Problem]:
-    """None where the store is another machine's, in the API server's process, or only about to start."""
+    """Return etcd's problems. There are none if it is remote, in the API server's process, or not started yet."""
     if config.api_only or not config.has_control_plane:
         return []
     topology = topology_of(layout, config)
@@ -55,7 +55,7 @@ def problems(layout: Layout, config: ClusterConfig) -> list[Problem]:
 
 
 def members_of(layout: Layout, config: ClusterConfig, topology: Topology) -> dict[str, str]:
-    """Addresses by name of those that serve; an etcd of somebody's own has no other names."""
+    """Return the serving members' addresses by name. An external etcd's members are named by address."""
     if config.endpoint is not None:
         return {item.member: item.client_address for item in planes.noted(layout, config) if not item.is_joining}
     addresses = etcd_addresses(config, topology)
@@ -66,7 +66,10 @@ def members_of(layout: Layout, config: ClusterConfig, topology: Topology) -> dic
 def tell(
     found: Mapping[str, pb.StatusResponse | None], *, is_own: bool, cluster: str = DEFAULT_NAME
 ) -> Iterator[Problem]:
-    """Of what each member says, by its name; None of one that does not answer. `is_own`: the store is Argosy's."""
+    """Yield the problems in the members' statuses, where None means no response.
+
+    `is_own` is False for external etcd.
+    """
     answers = {name: answer for name, answer in found.items() if answer is not None}
     alone = tuple(name for name, answer in answers.items() if not answer.leader)
     if len(alone) == len(answers) or 2 * len(answers) <= len(found):
@@ -122,7 +125,7 @@ async def _ask(addresses: Sequence[str], tls: Tls | None) -> list[pb.StatusRespo
 
 
 def client_tls(layout: Layout, config: ClusterConfig) -> Tls | None:
-    """As the API server is shown to the store."""
+    """Return the TLS settings with which the API server connects to etcd."""
     pki = layout.pki
     if not config.etcd_servers:
         own = f"{pki}/apiserver-etcd-client"

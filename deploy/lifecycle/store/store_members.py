@@ -1,12 +1,12 @@
-"""The store's members come and go while the cluster runs: what `argosy store` and `argosy up --stores` do.
+"""Adds and removes etcd members in a running cluster, for `argosy store` and `argosy up --stores`.
 
-The configuration says first what is to be, so that whatever was cut off goes on when it is asked for again. A new
-member waits until the store has taken it in as a learner, counts once it has the log, and serves API servers last.
-These learn from the store who its members are, and go on; their flags say it to those that start later. The
-supervisor does the keeping, and this asks the store by etcd's API.
+The configuration is written first, so an interrupted change resumes when it is requested again. A new member joins as
+a learner, is promoted once it has caught up, and only then serves API servers. Running API servers learn the
+membership from etcd, and later ones from their flags. The supervisor runs the processes, and this module calls etcd's
+API.
 
-How far a change is, the member's `StoreConfig` says: `joins` without `serves` is one that comes, `leaving` one that
-goes. API servers that start meanwhile are given neither.
+`StoreConfig` records the progress: `joins` without `serves` is a member being added, and `leaving` is one being
+removed. API servers that start meanwhile are given neither.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Tls
 
 MOST: Final = 7
-"""Each write waits for a majority: etcd advises no more either."""
+"""The maximum number of members, as etcd advises, because every write waits for a majority."""
 FOLLOWED_S: Final = 10.0
 
 
 def check(config: ClusterConfig) -> None:
-    """Raises ConfigError where the members are not this cluster's to change."""
+    """Raise ConfigError if this cluster's etcd members cannot be changed from here."""
     if config.etcd_servers:
         raise ConfigError(f"the store of cluster {config.name!r} is an etcd of its own: `etcdctl member` changes it")
     if config.api_only:
@@ -146,7 +146,7 @@ def _delete_data(layout: Layout, name: str) -> None:
 
 
 def replace_member(layout: Layout, name: str) -> None:
-    """A new member with an empty folder in the place of one, such as one that lost its disk. Raises as the others."""
+    """Replace a member, such as one that lost its disk, with an empty one. Raises what `add` and `remove` do."""
     config = launch.current(layout)
     if all(store_name(item.number) != name for item in config.members_of_store if _is_coming(item)):
         remove(layout, name)
@@ -154,7 +154,7 @@ def replace_member(layout: Layout, name: str) -> None:
 
 
 def resize(layout: Layout, count: int, say: Callable[[str], contextlib.AbstractContextManager[object]]) -> None:
-    """Add or remove members one at a time until there are `count`; the newest go first. Raises as the others."""
+    """Add or remove members one at a time, newest removed first, until there are `count`."""
     while True:
         config = launch.current(layout)
         members = config.members_of_store
@@ -174,13 +174,13 @@ def resize(layout: Layout, count: int, say: Callable[[str], contextlib.AbstractC
 
 
 def tolerance(members: int) -> str:
-    """So many, and how many of them may fail, in words."""
+    """Describe how many of this number of members may fail."""
     even = "; an odd number of members bears as much with one less" if members % 2 == 0 else ""
     return f"{members}, of which {(members - 1) // 2 or 'none'} may fail{even}"
 
 
 def _is_coming(item: StoreConfig) -> bool:
-    """Whether its addition was begun, and cut off perhaps."""
+    """Return whether the member's addition has begun but not finished."""
     return item.joins and not item.serves and not item.leaving
 
 
@@ -189,7 +189,7 @@ def _at(topology: Topology, number: int) -> StorePlace:
 
 
 def _ask(layout: Layout, topology: Topology, body: Callable[[Store], Awaitable[object]]) -> None:
-    """Talk to the store where it is: inside the cluster's network."""
+    """Run `body` with an etcd client inside the cluster's network."""
 
     async def main() -> None:
         serving = [host_port(item.ip, item.client_port) for item in topology.stores if item.serves]
@@ -204,9 +204,9 @@ def _ask(layout: Layout, topology: Topology, body: Callable[[Store], Awaitable[o
 
 
 def _be_followed(layout: Layout) -> None:
-    """Until all API servers that run use the members that serve, so that the next change finds them at the others.
+    """Wait until all running API servers use the current members, so that the next change cannot strand them.
 
-    Who asks for the members' health has them look. One that does not answer will have them from its flags.
+    Listing ComponentStatuses makes them refresh. One that does not respond gets the members from its flags.
     """
     config = launch.current(layout)
     serving = sum(item.serves for item in config.members_of_store)

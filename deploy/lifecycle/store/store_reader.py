@@ -1,6 +1,6 @@
-"""Reads a running cluster's store by etcd's API, for `argosy store keys`, `get`, `watch` and `members`.
+"""Reads a running cluster's etcd for `argosy store keys`, `get`, `watch` and `members`.
 
-It shows the API server's certificate, so it could write; nothing here does.
+It authenticates with the API server's certificate, which allows writes, but it never writes.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ PAGE_KEYS: Final = 1000
 
 
 class NotRead(UserError):
-    """The store does not answer, or has not what was asked for."""
+    """etcd does not respond, or does not have the requested data."""
 
 
 class Forgotten(NotRead):
@@ -44,21 +44,21 @@ class Forgotten(NotRead):
 
 
 class StoreReader:
-    """Asks the first member that answers a consistent read, and stays with it. Everything raises NotRead."""
+    """Reads from the first member that serves a linearizable read. Any method may raise NotRead."""
 
     def __init__(self, members: Mapping[str, Channel], name: str = DEFAULT_NAME) -> None:
-        """`name` is the cluster's."""
+        """Take a channel for each member, and the cluster's `name` for error messages."""
         self._name = name
         self._members = dict(members)
         self._order = list(members)
 
     async def get(self, key: bytes, revision: int = 0) -> pb.KeyValue | None:
-        """As it was at `revision`; 0: now."""
+        """Return a key as of `revision`, or its latest value for 0."""
         found = await self._range(pb.RangeRequest(key=key, revision=revision))
         return found.kvs[0] if found.kvs else None
 
     async def keys(self, prefix: bytes) -> AsyncIterator[pb.KeyValue]:
-        """In their order, as they were at one revision, without values."""
+        """Yield the keys with this prefix in order, as of one revision and without values."""
         key, end = _span(prefix)
         request = pb.RangeRequest(key=key, range_end=end, keys_only=True, limit=PAGE_KEYS)
         while True:
@@ -70,11 +70,11 @@ class StoreReader:
             request.key, request.revision = page.kvs[-1].key + b"\0", request.revision or page.header.revision
 
     async def revision(self) -> int:
-        """That of the latest change."""
+        """Return the current revision."""
         return (await self._range(pb.RangeRequest(key=b"\0", count_only=True))).header.revision
 
     async def changes(self, prefix: bytes, first: int) -> AsyncIterator[pb.Event]:
-        """From the revision `first` on, without end, each with the key as it was before. Raises Forgotten."""
+        """Watch from revision `first`, including previous values. Raises Forgotten if it is compacted."""
         key, end = _span(prefix)
         wanted = pb.WatchCreateRequest(key=key, range_end=end, start_revision=first, prev_kv=True, fragment=True)
 
@@ -97,7 +97,7 @@ class StoreReader:
         raise NotRead(f"{member} has ended the watch")
 
     async def statuses(self) -> dict[str, pb.StatusResponse | None]:
-        """What each member says of itself; None of one that does not answer."""
+        """Return each member's status, or None for a member that does not respond."""
 
         async def one(channel: Channel) -> pb.StatusResponse | None:
             with contextlib.suppress(RpcError):
@@ -126,7 +126,7 @@ def _span(prefix: bytes) -> tuple[bytes, bytes]:
 
 
 def read(layout: Layout, work: Callable[[StoreReader], Awaitable[None]]) -> None:
-    """Do `work` where the store is: inside the cluster's network. Raises ConfigError, NotRunning, NotRead."""
+    """Run `work` with a reader inside the cluster's network. Raises ConfigError, NotRunning or NotRead."""
     config = cluster.current(layout)
     if not config.has_control_plane:
         raise NotRead(f"the store of cluster {config.name!r} is on another machine: ask there")
@@ -146,6 +146,6 @@ def read(layout: Layout, work: Callable[[StoreReader], Awaitable[None]]) -> None
             for channel in members.values():
                 await channel.close()
 
-    # On this thread, which Ctrl-C reaches.
+    # Stay on this thread so that Ctrl-C interrupts it.
     with netns.within(namespace):
         asyncio.run(main())
