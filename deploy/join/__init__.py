@@ -1,1 +1,1 @@
-"""How another machine becomes a node: tokens, whom it speaks to, its certificate."""
+"""Lets another machine join a cluster: tokens, discovery of the CA, and the node's certificate."""

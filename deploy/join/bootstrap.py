@@ -1,8 +1,7 @@
-"""How this machine becomes a node of a control plane elsewhere: from address and token to an identity of its own.
+"""Obtains a node identity for `argosy join`, like kubeadm's join and the kubelet's TLS bootstrap.
 
-The order: see that the server is of the pinned cluster, read what a node must know, see that the name is free, make a
-key, have its certificate issued. Only then is anything written; what fails before leaves nothing behind. `argosy
-join` calls it. Upstream: kubeadm's join, and the kubelet's TLS bootstrap.
+It verifies the server against the pinned CA, reads cluster-info, checks that the node name is free, generates a key
+and requests a certificate. Nothing is written until all of that has succeeded.
 """
 
 from __future__ import annotations
@@ -40,7 +39,7 @@ class JoinError(UserError):
 
 @dataclass(frozen=True)
 class Identity:
-    """What a machine has won by joining."""
+    """The cluster information and credentials that a machine gets by joining."""
 
     info: ClusterInfo
     key: bytes
@@ -48,7 +47,7 @@ class Identity:
 
 
 def parse_server(text: str, usual_port: int = API_PORT) -> tuple[str, int]:
-    """`HOST[:PORT]`, a URL too; an IPv6 address is in brackets where a port follows. Raises JoinError."""
+    """Parse `HOST[:PORT]` or a URL, with an IPv6 address in brackets if a port follows. Raises JoinError."""
     bare = text.removeprefix("https://").rstrip("/")
     host, colon, port = bare.rpartition(":")
     if not colon or (":" in host and not host.endswith("]")):
@@ -66,7 +65,7 @@ def parse_server(text: str, usual_port: int = API_PORT) -> tuple[str, int]:
 
 
 class _Api:
-    """The few calls that are made with a token, over HTTPS: gRPC admits certificates only."""
+    """Makes token-authenticated API requests over HTTPS, because gRPC accepts only certificates."""
 
     def __init__(self, http: HttpClient, host: str, port: int, tls: ssl.SSLContext, token: JoinToken) -> None:
         self._http = http
@@ -75,7 +74,7 @@ class _Api:
         self._headers = {"authorization": f"Bearer {token.bearer}", "content-type": "application/json"}
 
     async def call(self, method: str, path: str, body: JsonObject | None = None) -> JsonObject | None:
-        """None for 404. Raises JoinError."""
+        """Send a request and return the response, or None for 404. Raises JoinError."""
         data = json.dumps(body).encode() if body is not None else b""
         request = Request(method, self._base + path, self._headers, data)
         try:
@@ -101,7 +100,7 @@ class _Api:
 async def join(
     http: HttpClient, clock: Clock, server: tuple[str, int], token: JoinToken, node: str, node_ip: str
 ) -> Identity:
-    """Gives the identity that the cluster issued; nothing is written. Raises JoinError, DiscoveryError."""
+    """Obtain a node identity from the cluster without writing anything. Raises JoinError or DiscoveryError."""
     api, authority = await _pinned(http, server, token)
     info = await _info(api, authority)
     await _check_name(api, node, node_ip)
@@ -111,18 +110,18 @@ async def join(
 
 
 async def ask_info(http: HttpClient, server: tuple[str, int], token: JoinToken) -> ClusterInfo:
-    """What the cluster tells its nodes now. Raises JoinError, DiscoveryError."""
+    """Fetch the current cluster-info. Raises JoinError or DiscoveryError."""
     return await _info(*await _pinned(http, server, token))
 
 
 async def ask_bundle(http: HttpClient, server: tuple[str, int], token: ServerToken) -> Bundle:
-    """What makes this machine a control plane; nothing is written. Raises JoinError, DiscoveryError, TokenError."""
+    """Fetch and decrypt the files for a new control plane. Raises JoinError, DiscoveryError or TokenError."""
     api, _ = await _pinned(http, server, token.token)
     return server_tokens.unseal(await api.call("GET", server_tokens.secret_path(token)) or {}, token)
 
 
 async def _pinned(http: HttpClient, server: tuple[str, int], token: JoinToken) -> tuple[_Api, bytes]:
-    """With the cluster's authority."""
+    """Return a client that trusts only the pinned CA, and that CA's certificate."""
     host, port = server
     authority = await asyncio.to_thread(discovery.authority, host, port, token.pin)
     return _Api(http, host, port, discovery.trusting(authority), token), authority
@@ -142,7 +141,7 @@ async def _info(api: _Api, authority: bytes) -> ClusterInfo:
 
 
 async def _check_name(api: _Api, node: str, node_ip: str) -> None:
-    """A name that a living machine has is not taken from it; this machine, back again, has its own."""
+    """Raise JoinError if a Ready node on another machine has this name."""
     found = await api.call("GET", f"/api/v1/nodes/{node}")
     if found is None or not conditions.is_true(found, "Ready"):
         return
@@ -153,7 +152,7 @@ async def _check_name(api: _Api, node: str, node_ip: str) -> None:
 
 
 async def _request_certificate(api: _Api, clock: Clock, request: bytes) -> bytes:
-    """Ask for the node's client certificate and wait for it."""
+    """Request the node's client certificate and wait until it is issued."""
     path = f"/apis/{requests.GROUP}/v1/{requests.PLURAL}"
     answer = await api.call("POST", path, requests.new(requests.CLIENT, request))
     name = answer["metadata"]["name"] if answer is not None else ""
@@ -176,6 +175,6 @@ async def _request_certificate(api: _Api, clock: Clock, request: bytes) -> bytes
 
 
 def write(layout: Layout, node: str, identity: Identity) -> None:
-    """Put the identity where the node looks for it. Raises OSError."""
+    """Write the identity to the node's PKI directories. Raises OSError."""
     pki.write_file(f"{layout.node(node)}/pki/ca.crt", identity.info.authority.encode(), 0o644)
     pki.KeyPair(identity.certificate, identity.key).write(f"{layout.node_pki(node)}/agent")

@@ -1,9 +1,7 @@
-"""What a cluster tells machines that join: the ConfigMap kube-public/cluster-info, and who may do what before they
-are nodes.
+"""Defines the ConfigMap kube-public/cluster-info and the RBAC rules for joining machines.
 
-As kubeadm lays it out (`cmd/kubeadm/app/phases/bootstraptoken`), with two differences: nobody reads cluster-info
-without a token, and it also holds what a node of ours must know. `argosy server` writes it,
-`argosy.deploy.join.bootstrap` reads.
+It follows kubeadm (`cmd/kubeadm/app/phases/bootstraptoken`), except that reading cluster-info requires a token and it
+also holds Argosy's node settings. `argosy server` writes it, and `argosy.deploy.join.bootstrap` reads it.
 """
 
 from __future__ import annotations
@@ -34,24 +32,24 @@ class InfoError(UserError):
 
 @dataclass(frozen=True)
 class ClusterInfo:
-    """What a node must know."""
+    """The cluster settings that a joining node needs."""
 
     authority: str
-    """PEM."""
+    """The cluster's CA certificate, in PEM."""
     server: str
-    """URL of the API for people and pods."""
+    """The API's URL for users and pods."""
     grpc_servers: tuple[str, ...]
-    """The API for nodes, host:port."""
+    """The API's gRPC addresses for nodes, as host:port."""
     cluster_cidr: str
     cluster_dns: str
     cluster_domain: str
     service_cidr: str = SERVICE_CIDR
-    """A control plane that does not say has the usual one."""
+    """The Service CIDR, which is the default if the control plane does not publish one."""
     cni: str = "auto"
 
 
 def config_map(info: ClusterInfo) -> JsonObject:
-    """The ConfigMap; its `kubeconfig` is kubeadm's: an authority and a server, without credentials."""
+    """Return the ConfigMap. As in kubeadm, its `kubeconfig` has a CA and a server but no credentials."""
     authority = base64.b64encode(info.authority.encode()).decode()
     kubeconfig = {
         "apiVersion": "v1",
@@ -79,7 +77,7 @@ def config_map(info: ClusterInfo) -> JsonObject:
 
 
 def read(obj: JsonObject) -> ClusterInfo:
-    """Raises InfoError for one that `config_map` did not make."""
+    """Parse the ConfigMap. Raises InfoError if `config_map` did not produce it."""
     data: dict[str, str] = obj.get("data") or {}
     try:
         cluster: dict[str, Any] = json.loads(data["kubeconfig"])["clusters"][0]["cluster"]
@@ -98,7 +96,7 @@ def read(obj: JsonObject) -> ClusterInfo:
 
 
 def kubeadm_config(config: ClusterConfig) -> Resource:
-    """Calico and its operator take the pods' range from there, by patterns that match its lines."""
+    """Return the `kubeadm-config` ConfigMap, from whose lines Calico and its operator read the pod CIDR."""
     text = (
         "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nnetworking:\n"
         f"  dnsDomain: {config.cluster_domain}\n"
@@ -111,8 +109,11 @@ def kubeadm_config(config: ClusterConfig) -> Resource:
 
 
 def rules() -> list[Resource]:
-    """Who holds a token may read cluster-info, see whether its name is taken and ask for a node's certificate, which
-    is approved at once; nodes may ask for it anew, and work as their own proxies."""
+    """Return the RBAC objects for joining machines.
+
+    A token holder may read cluster-info, get nodes and request an auto-approved node certificate. Nodes may renew
+    their certificates and act as their own proxies.
+    """
     info = {"apiGroups": [""], "resources": ["configmaps"], "resourceNames": [NAME], "verbs": ["get"]}
     nodes = {"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}
     requests = "system:certificates.k8s.io:certificatesigningrequests"
@@ -136,7 +137,7 @@ def _object(kind: str, name: str, namespace: str = "", **fields: object) -> Reso
 
 
 def _binding(name: str, role: str, group: str, namespace: str = "") -> Resource:
-    """A binding of a role to a group; in a namespace of a role there."""
+    """Return a binding of a role to a group: a RoleBinding with `namespace`, or else a ClusterRoleBinding."""
     prefix = "" if namespace else "Cluster"
     return _object(
         f"{prefix}RoleBinding",

@@ -1,7 +1,7 @@
-"""How a machine that joins finds out whom it speaks to: the cluster's authority, known by the hash of its public key.
+"""Discovers the cluster's CA for a joining machine, identifying it by the hash of its public key.
 
-The API server's chain is read from the open part of a TLS 1.2 handshake, which is then given up; nothing is sent but
-the hello. With the authority out of it, the real connections check everything as usual (RFC 5246, 7.4.2).
+It sends only a ClientHello, reads the API server's chain from the unencrypted part of a TLS 1.2 handshake (RFC 5246,
+7.4.2) and disconnects. Later connections verify the server against that CA as usual.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ from argosy.deploy.linux import time_limits
 TIMEOUT_S: Final = 5.0
 MAX_HANDSHAKE_BYTES: Final = 64 << 10
 _HANDSHAKE, _ALERT = 22, 21
-"""Types of records."""
+"""TLS record types."""
 _CERTIFICATE: Final = 11
 """The type of the handshake message that carries the chain."""
 
 
 class DiscoveryError(UserError):
-    """The server cannot be reached, speaks no TLS, or is not of the pinned cluster; the message says which."""
+    """The server is unreachable, does not speak TLS, or does not match the pinned CA."""
 
 
 def authority(host: str, port: int, pin: str) -> bytes:
-    """The certificate (PEM) in the server's chain whose public key hashes to `pin`. Raises DiscoveryError."""
+    """Return the PEM certificate in the server's chain whose key hashes to `pin`. Raises DiscoveryError."""
     for der in served_chain(host, port):
         pem = ssl.DER_cert_to_PEM_cert(der).encode()
         try:
@@ -42,17 +42,14 @@ def authority(host: str, port: int, pin: str) -> bytes:
 
 
 def trusting(authority_pem: bytes) -> ssl.SSLContext:
-    """TLS that trusts this authority alone, and checks names."""
+    """Return a TLS context that trusts only this CA and verifies host names."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.load_verify_locations(cadata=authority_pem.decode("ascii"))
     return context
 
 
 def served_chain(host: str, port: int, timeout_s: float = TIMEOUT_S) -> list[bytes]:
-    """The certificates that a TLS server shows, DER, its own first. Nothing of them is verified.
-
-    Raises DiscoveryError.
-    """
+    """Return a TLS server's unverified DER certificate chain, leaf first. Raises DiscoveryError."""
     timeout_s = time_limits.step_s(timeout_s)
     try:
         with socket.create_connection((host, port), timeout=timeout_s) as sock:
@@ -69,11 +66,11 @@ def served_chain(host: str, port: int, timeout_s: float = TIMEOUT_S) -> list[byt
 
 
 class _NoTlsError(UserError):
-    """What came is not a TLS 1.2 server's beginning."""
+    """The response is not the start of a TLS 1.2 handshake."""
 
 
 def _hello(host: str) -> bytes:
-    """A client's first message, of a version in which the server's certificates are not encrypted."""
+    """Return a ClientHello for TLS 1.2, in which the server's certificates are not encrypted."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
@@ -87,7 +84,7 @@ def _hello(host: str) -> bytes:
 
 
 def _certificates(stream: BinaryIO) -> list[bytes]:
-    """Read records until the certificate message is whole."""
+    """Read records until the Certificate message is complete, and return its certificates."""
     data = b""
     while len(data) < MAX_HANDSHAKE_BYTES:
         head = _exactly(stream, 5)
@@ -104,7 +101,7 @@ def _certificates(stream: BinaryIO) -> list[bytes]:
 
 
 def _list(message: bytes) -> list[bytes]:
-    """A list of certificates, each after its length in three bytes, after the length of the whole."""
+    """Split a Certificate message: a three-byte total length, then certificates with three-byte lengths."""
     found, position = [], 3
     while position + 3 <= len(message):
         size = int.from_bytes(message[position : position + 3], "big")

@@ -1,8 +1,8 @@
-"""Tokens by which a machine becomes a further control plane, and so gets the cluster's keys.
+"""Tokens that let a machine join as an additional control plane, like kubeadm's `--upload-certs`.
 
-Such a token is `ID.SECRET.PIN.KEY`. Its Secret also holds what a control plane needs, sealed with KEY, which is
-printed once and never reaches the cluster: who reads Secrets learns no key. The token may read its own Secret and no
-more, and no other token may. Upstream: kubeadm's `--upload-certs` and certificate key.
+The format is `ID.SECRET.PIN.KEY`. The token's Secret also holds the control plane's files, encrypted with KEY. KEY is
+printed once and never sent to the cluster, so reading Secrets does not reveal the cluster's keys. The token may read
+only its own Secret, and no other token may read it.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 MOST_BYTES: Final = 900 << 10
-"""A Secret holds 1 MiB."""
+"""The size limit for the encrypted files, which must fit into a 1 MiB Secret."""
 _KEY_BYTES, _NONCE_BYTES = 32, 12
 _KEY: Final = re.compile(r"[0-9a-f]{64}", re.ASCII)
 
@@ -40,16 +40,16 @@ class ServerToken:
 
 
 class Bundle(msgspec.Struct, frozen=True):
-    """What one control plane gives another."""
+    """The files that one control plane passes to another."""
 
     cluster: str
-    """What the giver calls the cluster."""
+    """The cluster's name on the sending machine."""
     files: Mapping[str, bytes]
-    """By their places in the state folder."""
+    """The files' contents, by path relative to the state directory."""
 
 
 def parse(text: str) -> ServerToken:
-    """Raises TokenError."""
+    """Parse `ID.SECRET.PIN.KEY`. Raises TokenError if it is malformed."""
     token, _, key = text.strip().rpartition(".")
     if token.count(".") != 2 or not _KEY.fullmatch(key):
         raise TokenError(
@@ -63,7 +63,7 @@ def secret_path(token: ServerToken) -> str:
 
 
 async def create(api: Client, host: Host, bundle: Bundle, *, ttl_s: float, description: str = "") -> ServerToken:
-    """A new token, good for `ttl_s` seconds; 0: for ever. Those that have ended go. Raises TokenError, ApiError."""
+    """Create a token valid for `ttl_s` (0: forever), and delete expired ones. Raises TokenError or ApiError."""
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     now_s = host.clock.now()
@@ -77,7 +77,7 @@ async def create(api: Client, host: Host, bundle: Bundle, *, ttl_s: float, descr
         largest = max(bundle.files, key=lambda name: len(bundle.files[name]))
         raise TokenError(f"the files that flags name are too large to go with a token; the largest is {largest}")
     secret = tokens.secret(made.token, now_s + ttl_s if ttl_s else None, description)
-    del secret["data"]["auth-extra-groups"]  # it makes no nodes
+    del secret["data"]["auth-extra-groups"]  # this token cannot add nodes
     secret["data"][tokens.SEALED] = base64.b64encode(sealed).decode()
     for plural, obj in _rights(await api.secrets.create(secret), made.token):
         await api.resource(RBAC, "v1", plural).create(obj)
@@ -85,7 +85,7 @@ async def create(api: Client, host: Host, bundle: Bundle, *, ttl_s: float, descr
 
 
 def unseal(secret: JsonObject, token: ServerToken) -> Bundle:
-    """Raises TokenError."""
+    """Decrypt the bundle in a token's Secret. Raises TokenError if the key does not match."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
@@ -98,7 +98,7 @@ def unseal(secret: JsonObject, token: ServerToken) -> Bundle:
 
 
 def _rights(secret: JsonObject, token: JoinToken) -> list[tuple[str, JsonObject]]:
-    """By their plurals; they go when the Secret does."""
+    """Return the token's Role and RoleBinding with their plurals. The Secret owns both."""
     name = f"argosy:server-token:{token.token_id}"
     owner = meta.owner_reference(secret, controller=False, block=False)
     head = {

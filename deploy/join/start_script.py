@@ -1,5 +1,7 @@
-"""The script by which a cloud's machine joins when it boots: EC2's user data, Compute Engine's startup script,
-Azure's custom data. Pure; `argosy token create --start-script` prints it."""
+"""Generates the script that joins a cloud machine at boot, for `argosy token create --start-script`.
+
+It is meant for EC2's user data, Compute Engine's startup script or Azure's custom data.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +68,7 @@ fi
 
 
 def text(join: Sequence[Sequence[str]], install_from: str = "") -> str:
-    """`join`: the arguments of `argosy join`, line by line. `install_from`: what pip takes after `argosy @`."""
+    """Return the script. `join` holds `argosy join`'s arguments by line, and `install_from` is a URL for pip."""
     requirement = shlex.quote(f"argosy[cluster] @ {install_from}")
     installing = _INSTALL.format(requirement=requirement, tries=TRIES, pause_s=PAUSE_S) if install_from else _EXPECT
     arguments = " \\\n        ".join(map(shlex.join, join))

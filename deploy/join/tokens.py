@@ -1,8 +1,8 @@
-"""Tokens by which machines join: made, listed and deleted with `argosy token`.
+"""Creates, lists and deletes the tokens with which machines join, for `argosy token`.
 
-A token is `ID.SECRET.PIN`. ID and SECRET are a bootstrap token as upstream has them, kept as a Secret in kube-system
-that ends by itself; PIN is the hash of the cluster authority's public key (kubeadm's discovery-token-ca-cert-hash),
-by which a joining machine knows that it speaks to the right cluster before it shows the token.
+The format is `ID.SECRET.PIN`. ID and SECRET form an upstream bootstrap token, stored as an expiring Secret in
+kube-system. PIN is the hash of the CA's public key (kubeadm's discovery-token-ca-cert-hash), with which a machine
+verifies the server before sending the token.
 """
 
 from __future__ import annotations
@@ -25,23 +25,23 @@ TYPE: Final = "bootstrap.kubernetes.io/token"
 PREFIX: Final = "bootstrap-token-"
 GROUP: Final = "system:bootstrappers:argosy:default-node-token"
 SEALED: Final = "sealed-control-plane"
-"""What the Secret of a token for control planes has besides (`argosy.deploy.join.server_tokens`)."""
+"""The extra key in the Secret of a control-plane token (`argosy.deploy.join.server_tokens`)."""
 _ALPHABET: Final = "abcdefghijklmnopqrstuvwxyz0123456789"
 _TOKEN: Final = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})(?:\.([0-9a-f]{64}))?", re.ASCII)
 
 
 class TokenError(UserError):
-    """No token, or none that is known; the message says so."""
+    """A token is malformed or unknown."""
 
 
 @dataclass(frozen=True)
 class JoinToken:
-    """What a machine that joins was told."""
+    """A parsed join token."""
 
     token_id: str
     secret: str
     pin: str
-    """SHA-256 of the authority's public key, hexadecimal."""
+    """The SHA-256 of the CA's public key, in hexadecimal."""
 
     @property
     def bearer(self) -> str:
@@ -53,17 +53,17 @@ class JoinToken:
 
 @dataclass(frozen=True)
 class TokenInfo:
-    """A token as `argosy token list` shows it: its secret is not told again."""
+    """A token as `argosy token list` shows it, without its secret."""
 
     token_id: str
     expires_s: float | None
-    """Unix seconds; None: never."""
+    """The expiry in Unix seconds, or None if it never expires."""
     description: str
     is_for_servers: bool = False
 
 
 def parse(text: str) -> JoinToken:
-    """Raises TokenError."""
+    """Parse `ID.SECRET.PIN`. Raises TokenError if it is malformed."""
     match = _TOKEN.fullmatch(text.strip())
     if text.count(".") == 3:
         raise TokenError("--token is one for a control plane: `argosy token create` prints one for a node")
@@ -77,19 +77,19 @@ def parse(text: str) -> JoinToken:
 
 
 def pin_of(authority: bytes) -> str:
-    """The pin of an authority's certificate, PEM."""
+    """Return the pin of a CA certificate in PEM."""
     from argosy.wire import pki
 
     return pki.fingerprint(authority).removeprefix("sha256:")
 
 
 def new(rng: Rng, authority: bytes) -> JoinToken:
-    """One that the cluster does not know yet."""
+    """Generate a random token without registering it in the cluster."""
     return JoinToken(_word(rng, 6), _word(rng, 16), pin_of(authority))
 
 
 def _word(rng: Rng, length: int) -> str:
-    """Letters and digits, each as likely as the others."""
+    """Return uniformly random lowercase letters and digits."""
     found = ""
     fair = 256 - 256 % len(_ALPHABET)
     while len(found) < length:
@@ -98,7 +98,7 @@ def _word(rng: Rng, length: int) -> str:
 
 
 def secret(token: JoinToken, expires_s: float | None, description: str) -> JsonObject:
-    """The Secret that makes a token good."""
+    """Return the Secret that makes a token valid."""
     data = {
         "token-id": token.token_id,
         "token-secret": token.secret,
@@ -119,7 +119,7 @@ def secret(token: JoinToken, expires_s: float | None, description: str) -> JsonO
 
 
 async def create(api: Client, host: Host, authority: bytes, *, ttl_s: float, description: str = "") -> JoinToken:
-    """A new token, good for `ttl_s` seconds; 0: for ever. Raises ApiError."""
+    """Create a token that is valid for `ttl_s` seconds, or forever for 0. Raises ApiError."""
     token = new(host.rng, authority)
     expires_s = host.clock.now() + ttl_s if ttl_s else None
     await api.secrets.create(secret(token, expires_s, description))
@@ -127,7 +127,7 @@ async def create(api: Client, host: Host, authority: bytes, *, ttl_s: float, des
 
 
 async def list_tokens(api: Client) -> list[TokenInfo]:
-    """Every token, expired ones too. Raises ApiError."""
+    """Return all tokens, including expired ones. Raises ApiError."""
     listed = await api.secrets.list(namespace=NAMESPACE, fields=f"type={TYPE}")
     return sorted((_describe(item) for item in listed.items), key=lambda item: item.token_id)
 
@@ -137,7 +137,7 @@ def _describe(obj: JsonObject) -> TokenInfo:
     try:
         expires_s = parse_rfc3339(data["expiration"]) if data.get("expiration") else None
     except ValueError:
-        # As the API server sees it: an end that cannot be read has passed.
+        # Like the API server, treat an unparsable expiry as past.
         expires_s = 0.0
     return TokenInfo(
         obj["metadata"]["name"].removeprefix(PREFIX), expires_s, data.get("description", ""), SEALED in data
@@ -145,7 +145,7 @@ def _describe(obj: JsonObject) -> TokenInfo:
 
 
 async def delete(api: Client, token: str, cluster: str = DEFAULT_NAME) -> None:
-    """By ID, or a whole token. Raises TokenError, ApiError."""
+    """Delete a token, given in full or by its ID. Raises TokenError or ApiError."""
     token_id = token.partition(".")[0]
     try:
         await api.secrets.delete(PREFIX + token_id, namespace=NAMESPACE)

@@ -1,8 +1,7 @@
-"""Add-ons come and go while a cluster runs: what `argosy addons` does. `argosy.deploy.spec.addon_list` lists them.
+"""Implements `argosy addons`: adds and removes the add-ons of `argosy.deploy.spec.addon_list` in a running cluster.
 
-Their objects are there before the processes that look for them. When one goes, its processes go first, as they would
-make their objects anew. What somebody else made or changed stays, and is named: a kind's definition would take all
-objects of that kind with it.
+Objects are created before the processes that need them. On removal, the processes stop first, or they would recreate
+their objects. Anything that users created or changed is kept and reported, including a CRD that still has objects.
 """
 
 from __future__ import annotations
@@ -38,11 +37,11 @@ KINDS: Final = ("apiextensions.k8s.io", "v1", "customresourcedefinitions")
 
 
 class AddonError(UserError):
-    """It cannot be there, or does not come up; the message says why."""
+    """An add-on is unsupported here or failed to start. The message says why."""
 
 
 def check(addon: Addon, config: ClusterConfig) -> None:
-    """Raises AddonError where this cluster cannot have it."""
+    """Raise AddonError if this cluster cannot run the add-on."""
     there = f"add-on {addon.name}: cluster {config.name!r}"
     if config.api_only:
         raise AddonError(f"{there} is an API only (`up --api-only`), which has none")
@@ -57,8 +56,10 @@ def check(addon: Addon, config: ClusterConfig) -> None:
 
 
 def add(layout: Layout, wanted: Sequence[Addon], change: unfinished.Change) -> ClusterConfig:
-    """Returns once they work; those that are there already are made whole. Raises AddonError, ConfigError,
-    ControlError, NotUp, LaunchError."""
+    """Add or repair add-ons, and return the configuration once they work.
+
+    Raises AddonError, ConfigError, ControlError, NotUp or LaunchError.
+    """
     config = before = _running(layout)
     for item in wanted:
         check(item, before)
@@ -90,7 +91,7 @@ def add(layout: Layout, wanted: Sequence[Addon], change: unfinished.Change) -> C
 
 
 def remove(layout: Layout, unwanted: Sequence[Addon], change: unfinished.Change) -> list[str]:
-    """Gives what stays, as it is the users' own. Raises ConfigError, ControlError, NotUp."""
+    """Remove add-ons, and describe the user data that is kept. Raises ConfigError, ControlError or NotUp."""
     config = before = _running(layout)
     # An add-on that was half added or half removed is off in the configuration, but may still have objects.
     begun = {record.subject for record in unfinished.left(layout, unfinished.ADDONS)}
@@ -106,27 +107,27 @@ def remove(layout: Layout, unwanted: Sequence[Addon], change: unfinished.Change)
 
 
 def _running(layout: Layout) -> ClusterConfig:
-    """Raises ConfigError, NotRunning."""
+    """Return the configuration of a running cluster. Raises ConfigError or NotRunning."""
     config = launch.current(layout)
     control_socket.call(layout, "ping", timeout_s=time_limits.step_s(5.0))
     return config
 
 
 async def _make_objects(layout: Layout, config: ClusterConfig) -> None:
-    """Before the processes start: they find what is theirs. Raises NotUp."""
+    """Create the add-ons' objects before their processes start. Raises NotUp."""
     async with bring_up.client(layout, config) as api:
         await bring_up.ensure_objects(api, layout, config)
 
 
 async def _await_kinds(layout: Layout, config: ClusterConfig, kinds: Sequence[str]) -> None:
-    """Raises NotUp."""
+    """Wait until these CRDs are established. Raises NotUp."""
     async with bring_up.client(layout, config) as api:
         for kind in kinds:
             await bring_up.until(partial(_is_served, api, kind), f"{kind} are not served", READY_S)
 
 
 async def _await_metrics(layout: Layout, config: ClusterConfig) -> None:
-    """Until their API answers; figures take two measurements more. Raises NotUp."""
+    """Wait until the metrics API responds. Values need two more samples. Raises NotUp."""
     async with bring_up.client(layout, config) as api:
         await bring_up.until(
             api.resource("metrics.k8s.io", "v1beta1", "nodes").list, "metrics are not served", READY_S
@@ -134,13 +135,13 @@ async def _await_metrics(layout: Layout, config: ClusterConfig) -> None:
 
 
 async def _await_gateways(layout: Layout, config: ClusterConfig) -> None:
-    """Raises NotUp."""
+    """Connect to the API and wait until Gateways are served. Raises NotUp."""
     async with bring_up.client(layout, config) as api:
         await await_gateway_class(api, layout)
 
 
 async def await_gateway_class(api: Client, layout: Layout) -> None:
-    """Until its controller has answered. Raises NotUp."""
+    """Wait until the controller has processed the GatewayClass. Raises NotUp."""
     logs = f"`argosy logs ingress-1{which(layout.name)}`"
     await bring_up.until(partial(gateway_api.is_served, api), f"Gateways are not served: see {logs}", READY_S)
 
@@ -153,7 +154,7 @@ async def _is_served(api: Client, kind: str) -> bool | None:
 
 
 async def _clear(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -> list[str]:
-    """`before`: with them. Gives what stays. Raises NotUp."""
+    """Clean up after removed add-ons, which `before` still has, and describe what is kept. Raises NotUp."""
     stays: list[str] = []
     kept = [item for item in ALL if item.is_added(before) and item not in gone]
     shared = {reference for item in kept for reference in item.objects}
@@ -183,19 +184,19 @@ async def _clear(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -
 
 
 async def _has_no_balancers(api: Client) -> bool | None:
-    """Until the controller has given them up, a cloud's would share their status with it. Raises ApiError."""
+    """Return True once the controller has released all Services for a cloud's to take over. Raises ApiError."""
     services = (await api.services.list()).items
     held = (load_balancer.FINALIZER in meta.finalizers(item) and load_balancer.is_ours(item) for item in services)
     return None if any(held) else True
 
 
 def _pushed(layout: Layout) -> str:
-    """They are served again when the registry comes back."""
+    """Describe the pushed images, which are kept and served again if the registry is added back."""
     return f"pushed images ({layout.registry})" if os.path.isdir(layout.registry) else ""
 
 
 async def _delete(api: Client, reference: Reference) -> bool:
-    """Unless it is somebody else's by now. Raises ApiError."""
+    """Delete an object unless a user has taken it over. Raises ApiError."""
     *resource, name, namespace = reference
     async with _there():
         objects = api.resource(*resource)
@@ -205,7 +206,7 @@ async def _delete(api: Client, reference: Reference) -> bool:
 
 
 async def _delete_kind(api: Client, name: str, finalizers: Sequence[str]) -> str:
-    """Gives what stays: objects that somebody made, which can still be deleted. Raises ApiError."""
+    """Delete an unused CRD, or remove our finalizers from its objects and describe them. Raises ApiError."""
     async with _there():
         definition = await api.customresourcedefinitions.get(name)
         versions = [item["name"] for item in meta.spec(definition)["versions"] if item["storage"]]
@@ -225,7 +226,7 @@ async def _delete_kind(api: Client, name: str, finalizers: Sequence[str]) -> str
 
 @asynccontextmanager
 async def _there() -> AsyncIterator[None]:
-    """What is not there is done. Raises ApiError."""
+    """Suppress a 404 from the API, and raise any other ApiError."""
     try:
         yield
     except ApiError as error:
@@ -234,7 +235,7 @@ async def _there() -> AsyncIterator[None]:
 
 
 async def _forget_addresses(api: Client, own: Sequence[str]) -> str:
-    """Nobody answers there any more; gives the Ingresses that said so, as they stay. Raises ApiError."""
+    """Clear the removed ingress's addresses from Ingresses, and describe those that remain. Raises ApiError."""
     count = 0
     for item in (await api.ingresses.list()).items:
         shown = (meta.status(item).get("loadBalancer") or {}).get("ingress") or ()

@@ -1,7 +1,7 @@
-"""Starts the one process of a cluster that is its API only (`argosy.api_only`).
+"""Starts the single process of an API-only cluster (`argosy.api_only`).
 
-It loads its modules while configuration and certificates are written, which takes it longer. Then it gets its
-listening socket, which is taken as soon as the port is chosen: nobody else can have it meanwhile.
+The process imports its modules while the configuration and certificates are written. It then receives its listening
+socket, which was bound as soon as the port was chosen so that nothing else could take it.
 """
 
 from __future__ import annotations
@@ -27,17 +27,17 @@ from argosy.deploy.spec.topology import LOOPBACK, Surroundings, on_machine
 from argosy.host import real_host
 
 PROCESS: Final = "control-plane"
-"""Its name in `argosy status` and `argosy logs`."""
+"""The process's name in `argosy status` and `argosy logs`."""
 READY: Final = b"ready"
-"""What it says then."""
+"""The message that the process sends once the API is ready."""
 READY_S: Final = 120.0
 
 
 class Starting:
-    """A process that loads its modules, and goes on once it is told."""
+    """A process that imports its modules and then waits for `finish`."""
 
     def __init__(self, layout: Layout) -> None:
-        """Raises OSError."""
+        """Start the process. Raises OSError."""
         self._layout = layout
         self._is_told = False
         self._link, theirs = socket.socketpair()
@@ -57,7 +57,7 @@ class Starting:
             )
 
     def prepare(self, config: ClusterConfig) -> None:
-        """Take its port, and write what it reads. Raises NotReady, OSError."""
+        """Bind the port, and write the configuration and certificates. Raises NotReady or OSError."""
         try:
             self._listener = netns.listening("", LOOPBACK, config.port)
         except OSError as error:
@@ -66,7 +66,7 @@ class Starting:
         certificates.ensure(self._layout, config, on_machine(config, Surroundings()), real_host())
 
     def finish(self) -> None:
-        """Let it go on, and wait until the API answers. Raises LaunchError with the end of its log."""
+        """Let the process continue, and wait until the API is ready. Raises LaunchError with the tail of its log."""
         with self._link, self._listener, transitions.starting(self._layout, self._process.pid):
             self._is_told = True
             with contextlib.suppress(BrokenPipeError):
@@ -80,7 +80,7 @@ class Starting:
                 raise launch.LaunchError(f"the API server did not come up: {launch.tail(path)}")
 
     def cancel(self) -> None:
-        """Once it was told to go on, its cluster is there, and what disturbs the wait leaves it alone."""
+        """Kill the process, unless `finish` has already let it start the cluster."""
         if not self._is_told:
             self._kill()
 

@@ -1,7 +1,7 @@
-"""Control groups of nodes, v1 (also hybrid) and v2: made with their limits, found by processes, removed to the last.
+"""Creates, inspects and removes the nodes' cgroups, on cgroup v1, hybrid and v2 hosts.
 
-A node's group holds all it runs and carries its declared CPU and memory; the node sees it as the root of its
-hierarchies (a cgroup namespace), so that what runs inside needs to know nothing of where it is.
+A node's cgroup holds all its processes and enforces its declared CPU and memory. A cgroup namespace makes it the root
+of the node's hierarchies, so nothing inside needs to know where it is.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ ROOT: Final = "/sys/fs/cgroup"
 PERIOD_US: Final = 100_000
 MAX_DEPTH: Final = 32
 MAX_PASSES: Final = 5
-"""Over the processes of a group: one may start another while it is moved."""
+"""The limit on passes over a cgroup's processes, which may fork while they are being moved."""
 LEAF: Final = "init"
-"""Holds the processes of a group that hands its controllers down."""
+"""The child cgroup that holds the processes of a cgroup which delegates its controllers."""
 EMPTY_TIMEOUT_S: Final = 5.0
 
 
 @dataclass(frozen=True)
 class Hierarchy:
-    """One mounted hierarchy: where, and with which options a further mount of it is made."""
+    """One mounted cgroup hierarchy, with the options needed to mount it again."""
 
     path: str
     version: int
@@ -36,7 +36,7 @@ class Hierarchy:
 
 
 def hierarchies(mounts: str | None = None) -> list[Hierarchy]:
-    """Those below /sys/fs/cgroup; `mounts` is the text of /proc/self/mounts (tests hand in another's)."""
+    """Return the hierarchies under /sys/fs/cgroup. `mounts` replaces the text of /proc/self/mounts in tests."""
     if mounts is None:
         with open("/proc/self/mounts", encoding="utf-8") as file:
             mounts = file.read()
@@ -58,22 +58,22 @@ def hierarchies(mounts: str | None = None) -> list[Hierarchy]:
 
 
 def is_unified(found: list[Hierarchy]) -> bool:
-    """Version 2 alone; a hybrid machine's controllers are on version 1."""
+    """Return whether the host uses only cgroup v2. A hybrid host keeps its controllers on v1."""
     return any(item.version == 2 and item.path == ROOT for item in found)
 
 
 def usable(found: list[Hierarchy]) -> list[Hierarchy]:
-    """Those that nodes get: on a hybrid machine all but the one of version 2, which crun refuses to see."""
+    """Return the hierarchies that nodes get. A hybrid host's v2 hierarchy is left out because crun rejects it."""
     if is_unified(found):
         return [item for item in found if item.path == ROOT]
     return [item for item in found if item.version == 1]
 
 
 def make(group: str, *, cpus: float, memory_bytes: int) -> list[str]:
-    """Make a group (a path below the root) in every hierarchy, with its limits; gives the folders. Raises OSError.
+    """Create a cgroup with its limits in every usable hierarchy, and return its directories. Raises OSError.
 
-    `cpus` of 0 or at least the machine's, and `memory_bytes` of 0, are no limit: with one, a container's own
-    larger quota would be refused by version 1.
+    A value of 0 means no limit. So does `cpus` at or above the host's count, because under a limit cgroup v1 would
+    reject a container's larger quota.
     """
     found = hierarchies()
     folders = []
@@ -83,7 +83,7 @@ def make(group: str, *, cpus: float, memory_bytes: int) -> list[str]:
             if item.version == 2:
                 _delegate(folder)
             parent, folder = folder, f"{folder}/{part}"
-            # Nodes that start at once make their cluster's group together.
+            # Nodes that start concurrently race to create their cluster's cgroup.
             with contextlib.suppress(FileExistsError):
                 os.mkdir(folder)
             if item.version == 1 and "cpuset" in item.options.split(","):
@@ -95,10 +95,10 @@ def make(group: str, *, cpus: float, memory_bytes: int) -> list[str]:
 
 
 def make_for_bpf(group: str) -> list[str]:
-    """On a hybrid machine, the group in the hierarchy of version 2 as well; gives its folder. Raises OSError.
+    """On a hybrid host, also create the cgroup in the v2 hierarchy, and return its directory. Raises OSError.
 
-    Network agents mount that hierarchy themselves, and attach programs to its root. For a node that is in no group
-    there, that would be the machine's: all its sockets would be theirs.
+    CNI agents mount that hierarchy and attach BPF programs to its root. Without a cgroup for the node, those programs
+    would apply to all of the host's sockets.
     """
     found = hierarchies()
     folders = [] if is_unified(found) else [f"{item.path}/{group}" for item in found if item.version == 2]
@@ -108,7 +108,7 @@ def make_for_bpf(group: str) -> list[str]:
 
 
 def pids(group: str) -> list[int]:
-    """Every process in a group or below it, in any hierarchy."""
+    """Return the PIDs in a cgroup and its descendants, in any hierarchy."""
     result: set[int] = set()
     for item in hierarchies():
         for folder, _, _ in os.walk(f"{item.path}/{group}"):
@@ -118,7 +118,7 @@ def pids(group: str) -> list[int]:
 
 
 def usage(group: str, found: list[Hierarchy]) -> tuple[float, int]:
-    """Processor seconds so far, and the working set in bytes. Raises OSError, ValueError, LookupError."""
+    """Return a cgroup's CPU seconds and working set in bytes. Raises OSError, ValueError or LookupError."""
     if is_unified(found):
         folder = f"{ROOT}/{group}"
         used_bytes, idle_bytes = (
@@ -133,14 +133,14 @@ def usage(group: str, found: list[Hierarchy]) -> tuple[float, int]:
 
 
 def _number(path: str, name: str = "") -> int:
-    """The only one of a file, or that after a name."""
+    """Read a file's only number, or the number that follows `name`."""
     with open(path, "rb") as file:
         words = file.read().split()
     return int(words[words.index(name.encode()) + 1 if name else 0])
 
 
 def kill(group: str) -> int:
-    """SIGKILL to every process of a group; gives how many there were."""
+    """Send SIGKILL to every process in a cgroup and return their number."""
     found = pids(group)
     for pid in found:
         with contextlib.suppress(ProcessLookupError):
@@ -150,7 +150,7 @@ def kill(group: str) -> int:
 
 
 def thaw(group: str) -> None:
-    """What version 1 has frozen, as a node does to copy a volume, dies of no signal, and PID 1 waits for it."""
+    """Thaw a v1 cgroup tree. Processes frozen for a volume copy cannot be killed, and would block PID 1's exit."""
     for item in hierarchies():
         if "freezer" in item.options.split(","):
             for folder, _, _ in os.walk(f"{item.path}/{group}"):
@@ -159,9 +159,9 @@ def thaw(group: str) -> None:
 
 
 def empty(group: str) -> None:
-    """End what runs in a group and remove it, but not the one it is in. Raises TimeoutError when something lives on.
+    """Kill a cgroup's processes and remove it, keeping its parent. Raises TimeoutError if any survive.
 
-    A group that a node leaves hands its controllers down, and version 2 lets no process into such a one.
+    A node's old cgroup cannot be reused, because it delegates its controllers and v2 then admits no process to it.
     """
     kill(group)
     limit_s = time_limits.step_s(EMPTY_TIMEOUT_S)
@@ -170,7 +170,7 @@ def empty(group: str) -> None:
 
 
 def remove(group: str) -> bool:
-    """Remove a group and all below it from every hierarchy; False when something in it still runs."""
+    """Remove a cgroup tree from every hierarchy. Return False if it still has processes."""
     clean = _remove_tree(group)
     parent = os.path.dirname(group)
     if clean and parent:
@@ -204,7 +204,7 @@ def _remove_tree(group: str) -> bool:
 
 
 def children(group: str) -> list[str]:
-    """Names of the groups right below one, in any hierarchy."""
+    """Return the names of a cgroup's direct children, in any hierarchy."""
     result: set[str] = set()
     for item in hierarchies():
         with contextlib.suppress(OSError), os.scandir(f"{item.path}/{group}") as entries:
@@ -213,7 +213,7 @@ def children(group: str) -> list[str]:
 
 
 def _delegate(folder: str) -> None:
-    """Version 2: hand every controller of a folder down to its children."""
+    """Enable all of a v2 cgroup's controllers for its children."""
     missing = _controllers(f"{folder}/cgroup.controllers") - _controllers(f"{folder}/cgroup.subtree_control")
     if missing and folder == ROOT:
         _make_room(folder)
@@ -228,16 +228,16 @@ def _controllers(path: str) -> set[str]:
 
 
 def _make_room(root: str) -> None:
-    """In a container, the root is the container's own group, which hands nothing down while processes are in it.
+    """Move the processes of a container's root cgroup into a leaf, so that it can delegate controllers.
 
-    They go on in a leaf. The machine's real root knows no such rule, and has no type.
+    The host's real root, which has no `cgroup.type`, is exempt from that rule.
     """
     if not os.path.exists(f"{root}/cgroup.type"):
         return
     os.makedirs(f"{root}/{LEAF}", exist_ok=True)
     for _ in range(MAX_PASSES):
         with open(f"{root}/cgroup.procs", encoding="ascii") as file:
-            # 0: one from outside the container.
+            # PID 0 stands for a process outside the container.
             found = [line for line in file.read().split() if line != "0"]
         for pid in found:
             with contextlib.suppress(ProcessLookupError), open(f"{root}/{LEAF}/cgroup.procs", "w") as target:
@@ -247,7 +247,7 @@ def _make_room(root: str) -> None:
 
 
 def _copy_cpuset(parent: str, folder: str) -> None:
-    """Version 1: a new cpuset is empty, and holds no process until it has CPUs and memory nodes."""
+    """Copy the parent's CPUs and memory nodes to a new v1 cpuset, which admits no process while empty."""
     for name in ("cpuset.cpus", "cpuset.mems"):
         with open(f"{folder}/{name}", encoding="ascii") as file:
             if file.read().strip():
@@ -263,7 +263,7 @@ def _limit(item: Hierarchy, folder: str, cpus: float, memory_bytes: int) -> None
     if item.version == 2:
         limits["cpu.max"] = f"{quota} {PERIOD_US}" if quota else "max"
         limits["memory.max"] = str(memory_bytes) if memory_bytes else "max"
-        # Kubernetes' nodes have no swap: with it, what eats more than its limit would slow the machine, not end.
+        # Kubernetes nodes have no swap. With it, exceeding a limit would slow the host instead of killing.
         limits["memory.swap.max"] = "0"
     else:
         controllers = item.options.split(",")
@@ -273,9 +273,9 @@ def _limit(item: Hierarchy, folder: str, cpus: float, memory_bytes: int) -> None
             limits["memory.limit_in_bytes"] = str(memory_bytes) if memory_bytes else "-1"
     for name, value in limits.items():
         try:
-            # Not to be made: what is not there would be refused as a matter of permission.
+            # Do not create the file: a missing one would then fail with a permission error.
             with open(f"{folder}/{name}", "r+", encoding="ascii") as file:
                 file.write(value)
         except FileNotFoundError:
-            # A kernel without bandwidth control or swap accounting: the node is declared but not enforced.
+            # The kernel lacks bandwidth control or swap accounting, so this limit is not enforced.
             continue

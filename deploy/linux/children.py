@@ -1,7 +1,6 @@
-"""Processes that outlive whoever started them: started in a session of their own, watched by pidfd, found again by
-pid and start time.
+"""Starts and tracks processes that outlive their parent, for the supervisor.
 
-The supervisor uses it for its children and for those that a supervisor before it started.
+Each runs in its own session and is watched through a pidfd. A later supervisor finds it by its PID and start time.
 """
 
 from __future__ import annotations
@@ -23,20 +22,20 @@ from argosy.files.log_rotation import open_output
 
 _PR_SET_CHILD_SUBREAPER: Final = 36
 _STATE_FIELD, _PARENT_FIELD, _START_FIELD = 0, 1, 19
-"""In /proc/PID/stat after the command's closing parenthesis."""
+"""Field indexes in /proc/PID/stat, counted after the command's closing parenthesis."""
 
 
 FRUGAL: Final = {
     "MALLOC_ARENA_MAX": "2",
     "OPENBLAS_NUM_THREADS": "1",
-    # Children are made by vfork and exec, which gRPC's handlers for fork know nothing of but log at each.
+    # Children are started by vfork and exec. gRPC's fork handlers would only log noise at each.
     "GRPC_ENABLE_FORK_SUPPORT": "0",
-    # aiohttp reads the system's certificate authorities when it is loaded, for 0.2 s. Each is found in /etc/ssl/certs
-    # by its hash all the same, when it is needed.
+    # aiohttp spends 0.2 s reading the system's CA bundle at import. CAs are still found on demand, by hash, in
+    # /etc/ssl/certs.
     "SSL_CERT_FILE": os.devnull,
     **SAFE,
 }
-"""Variables of every Python process: little memory, few threads, a quick start, no noise."""
+"""Environment variables that reduce every Python process's memory, threads, startup time and log noise."""
 
 
 REAP_S: Final = 3.0
@@ -47,29 +46,29 @@ class SpawnError(UserError):
 
 
 def inherit_environment(names: Sequence[str]) -> dict[str, str]:
-    """Those variables of this process's environment that are set, for a child's."""
+    """Return those of the named environment variables that are set, to pass to a child."""
     return {name: os.environ[name] for name in names if name in os.environ}
 
 
 def environment() -> dict[str, str]:
-    """Of a cluster's processes on the host."""
+    """Return the environment of a cluster's processes on the host."""
     return {**inherit_environment(("PATH", "HOME", "LANG", "PYTHONPATH")), **FRUGAL}
 
 
 def kill_session(leader: subprocess.Popen[bytes]) -> None:
-    """End a child that began a session, and what it forked in that."""
+    """Kill a session leader and its process group, and reap the leader."""
     with contextlib.suppress(ProcessLookupError):
         os.killpg(leader.pid, signal.SIGKILL)
     leader.wait()
 
 
 def become_subreaper() -> None:
-    """Orphans below this process become its children, so that none stays as a zombie."""
+    """Make orphaned descendants children of this process, so that it can reap them."""
     syscalls.libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
 
 def reap_orphans(pids: Iterable[int]) -> None:
-    """Until these killed processes are gone, for a while: whose parents died with them are this one's children."""
+    """Reap these killed processes, which may have been reparented to us, waiting briefly until they are gone."""
     left = set(pids)
 
     def gone() -> bool:
@@ -84,7 +83,7 @@ def reap_orphans(pids: Iterable[int]) -> None:
 
 
 def start_ticks(pid: int) -> int:
-    """When a process started, in clock ticks since boot; 0 when it is not running. With the pid it is unique."""
+    """Return a process's start time in clock ticks since boot, or 0 if it is not running. This detects PID reuse."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
             fields = file.read().rpartition(b")")[2].split()
@@ -94,7 +93,7 @@ def start_ticks(pid: int) -> int:
 
 
 def parent(pid: int) -> int:
-    """The pid of a process's parent; 0 when it is not running."""
+    """Return a process's parent PID, or 0 if it is not running."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
             return int(file.read().rpartition(b")")[2].split()[_PARENT_FIELD])
@@ -103,7 +102,7 @@ def parent(pid: int) -> int:
 
 
 def command_line(pid: int) -> list[str]:
-    """What a process was started with; one empty text when it is not running."""
+    """Return a process's arguments, or `[""]` if it is not running."""
     try:
         with open(f"/proc/{pid}/cmdline", "rb") as file:
             return file.read().decode(errors="replace").split("\0")
@@ -119,17 +118,17 @@ class Running:
     ticks: int
     pidfd: int
     fds: Mapping[str, int]
-    """Listening sockets it was handed, by name: their numbers in it."""
+    """The descriptor numbers, in that process, of the listening sockets that it was given."""
     popen: subprocess.Popen[bytes] | None = None
     adopted: bool = False
 
     def kill(self, number: signal.Signals) -> None:
-        """Send a signal; no effect on one that ended."""
+        """Send a signal, unless the process has exited."""
         with contextlib.suppress(ProcessLookupError):
             syscalls.pidfd_send_signal(self.pidfd, number)
 
     def reap(self) -> str:
-        """How it ended, after its pidfd became readable; closes that. An adopted one's end is not known."""
+        """Close the readable pidfd and describe the exit, which is `unknown` if the process was not our child."""
         os.close(self.pidfd)
         status: int | None = None
         if self.popen is not None:
@@ -176,7 +175,7 @@ def spawn(
 
 
 def watch(pid: int, *, ticks: int = 0, fds: Mapping[str, int] | None = None) -> Running | None:
-    """A process that somebody else started: None when it is not running, or another one has its pid by now."""
+    """Watch a process that was started elsewhere. Return None if it has exited or its PID was reused."""
     try:
         pidfd = syscalls.pidfd_open(pid)
     except OSError:
@@ -189,7 +188,7 @@ def watch(pid: int, *, ticks: int = 0, fds: Mapping[str, int] | None = None) -> 
 
 
 def take_socket(running: Running, name: str) -> socket.socket:
-    """A copy of a listening socket that a process was handed. Raises OSError."""
+    """Duplicate a listening socket that a running process was given. Raises OSError."""
     sock = socket.socket(fileno=syscalls.pidfd_getfd(running.pidfd, running.fds[name]))
     if sock.type == socket.SOCK_STREAM and not sock.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
         sock.close()

@@ -1,4 +1,4 @@
-"""Whether a program needs shared libraries: one that goes into an image by itself must not."""
+"""Detects statically linked programs, which can go into an image without shared libraries."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ _MAX_HEADERS: Final = 64
 
 
 def is_static(path: str) -> bool:
-    """For programs of 64 bits, as elf(5) has them; False for whatever else there is, or is not, at `path`."""
+    """Return whether `path` is a 64-bit ELF program without an interpreter (see elf(5))."""
     try:
         with open(path, "rb") as file:
             head = file.read(64)

@@ -1,4 +1,4 @@
-"""Files that nobody but root may read."""
+"""Writes files that only their owner can read."""
 
 from __future__ import annotations
 
@@ -8,6 +8,6 @@ from argosy.files import atomic_file
 
 
 def write_private(path: str, text: str) -> None:
-    """Whole or not at all. Raises OSError."""
+    """Write a file atomically with mode 0600, creating its directory. Raises OSError."""
     os.makedirs(os.path.dirname(path), mode=0o755, exist_ok=True)
     atomic_file.write(path, text.encode(), 0o600)

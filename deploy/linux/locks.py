@@ -1,7 +1,6 @@
-"""Lock files that their holder removes: nothing stays behind, and whoever got a removed file's lock tries again.
+"""Lock files that their holder deletes on release. A waiter that locks a deleted file retries.
 
-Used where several `argosy` commands may run at once: on one cluster, on the choice of a port; and with `kubectl` on a
-kubeconfig.
+They serialize `argosy` commands on one cluster or on the choice of a port, and with `kubectl` on a kubeconfig.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ OURS: Final = b"argosy"
 
 @contextlib.contextmanager
 def hold(path: str, *, wait: bool = True) -> Iterator[None]:
-    """Hold the lock `path`, whose folder exists. Raises BlockingIOError when somebody else does and not `wait`."""
+    """Hold the lock `path`, whose directory must exist. Without `wait`, raises BlockingIOError if it is held."""
     mode = fcntl.LOCK_EX if wait else fcntl.LOCK_EX | fcntl.LOCK_NB
     while True:
         fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -42,9 +41,9 @@ def hold(path: str, *, wait: bool = True) -> Iterator[None]:
 
 @contextlib.contextmanager
 def hold_by_presence(path: str, patience_s: float) -> Iterator[None]:
-    """As kubectl does: who makes the file `path` holds the lock until it is removed. Raises TimeoutError.
+    """Hold a lock by creating the file `path`, as kubectl does. Raises TimeoutError.
 
-    One of ours whose holder was killed is removed; nobody can tell that of others.
+    A stale lock left by Argosy is removed. Other programs' locks cannot be recognized as stale.
     """
     held = -1
 

@@ -1,7 +1,6 @@
-"""Network namespaces: made, entered and removed without leaving anything in the caller's.
+"""Runs commands and opens sockets in network namespaces without affecting the rest of the process.
 
-A thread enters a namespace, does one thing and ends; a process enters as it begins. So the caller's other
-threads, and whatever library runs on them, never see a namespace change.
+Only one thread, or a new process, ever enters a namespace, so the caller's other threads never see a change.
 """
 
 from __future__ import annotations
@@ -26,11 +25,11 @@ _CONNECT_S: Final = 2.0
 
 
 class CommandError(UserError):
-    """A system tool failed; the message is the command and what it said."""
+    """A system command failed. The message holds the command and its error output."""
 
 
 def tool(arguments: list[str], *, stdin: str = "") -> str:
-    """Run a system tool to its end and give its output. Raises CommandError."""
+    """Run a system command and return its output. Raises CommandError on failure."""
     try:
         done = subprocess.run(
             arguments, input=stdin, capture_output=True, text=True, check=False, timeout=time_limits.step_s(30)
@@ -43,7 +42,7 @@ def tool(arguments: list[str], *, stdin: str = "") -> str:
 
 
 def batch(commands: Iterable[str], namespace: str = "", *, force: bool = False) -> None:
-    """`ip -batch` of one command a line, inside `namespace` (a name). With `force`, go on after errors."""
+    """Run `ip -batch` with these commands in the named namespace. With `force`, ignore errors."""
     lines = "\n".join(commands)
     if lines:
         where = ["-n", namespace] if namespace else []
@@ -55,7 +54,7 @@ def batch(commands: Iterable[str], namespace: str = "", *, force: bool = False) 
 
 
 def names() -> list[str]:
-    """Named network namespaces of this machine."""
+    """Return this machine's named network namespaces."""
     with contextlib.suppress(FileNotFoundError):
         return sorted(os.listdir(FOLDER))
     return []
@@ -63,7 +62,7 @@ def names() -> list[str]:
 
 @contextlib.contextmanager
 def within(namespace: str) -> Iterator[None]:
-    """This thread is in the network namespace at that path meanwhile; empty: where it was. Raises OSError."""
+    """Move this thread into the network namespace at this path, if any, during the block. Raises OSError."""
     if not namespace:
         yield
         return
@@ -76,7 +75,7 @@ def within(namespace: str) -> Iterator[None]:
 
 
 def inside(path: str, action: Callable[[], T]) -> T:
-    """Run `action` on a thread of its own inside the network namespace at `path`. Raises what it raises, OSError."""
+    """Run `action` on a new thread in the network namespace at `path`. Raises its error, or OSError."""
     results: list[T] = []
     errors: list[BaseException] = []
 
@@ -97,7 +96,7 @@ def inside(path: str, action: Callable[[], T]) -> T:
 
 
 def socket_for(host: str, kind: socket.SocketKind) -> socket.socket:
-    """Of that address's family. One that is bound to `::` takes IPv4 as well. Raises OSError."""
+    """Create a socket of the address's family. One bound to `::` also accepts IPv4. Raises OSError."""
     if ":" not in host:
         return socket.socket(socket.AF_INET, kind)
     sock = socket.socket(socket.AF_INET6, kind)
@@ -106,7 +105,7 @@ def socket_for(host: str, kind: socket.SocketKind) -> socket.socket:
 
 
 def listening(path: str, host: str, port: int, protocol: str = "TCP") -> socket.socket:
-    """A socket listening on host:port inside the namespace at `path`; empty: the caller's. Raises OSError."""
+    """Listen on host:port in the namespace at `path`, or in the caller's if that is empty. Raises OSError."""
 
     def make() -> socket.socket:
         if protocol == "UDP":
@@ -126,7 +125,7 @@ def listening(path: str, host: str, port: int, protocol: str = "TCP") -> socket.
 
 
 def _bound(host: str, port: int) -> socket.socket:
-    """Raises OSError."""
+    """Return a bound, non-blocking UDP socket. Raises OSError."""
     sock = socket_for(host, socket.SOCK_DGRAM)
     try:
         sock.bind((host, port))
@@ -138,7 +137,7 @@ def _bound(host: str, port: int) -> socket.socket:
 
 
 def accepts(path: str, host: str, port: int) -> bool:
-    """Whether something listens on host:port in the namespace at `path`."""
+    """Return whether host:port accepts TCP connections in the namespace at `path`."""
 
     def connect() -> bool:
         with socket.create_connection((host, port), timeout=_CONNECT_S):
@@ -151,7 +150,7 @@ def accepts(path: str, host: str, port: int) -> bool:
 
 
 def accepts_unix(path: str) -> bool:
-    """Whether something listens on a Unix socket."""
+    """Return whether a Unix socket accepts connections."""
     try:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
             sock.settimeout(_CONNECT_S)
@@ -162,7 +161,7 @@ def accepts_unix(path: str) -> bool:
 
 
 def set_sysctls(path: str, values: dict[str, str]) -> None:
-    """Write settings below /proc/sys/net inside the namespace at `path`; those the kernel lacks are left out."""
+    """Write sysctls under /proc/sys/net in the namespace at `path`, skipping those that the kernel lacks."""
 
     def write() -> None:
         for name, value in values.items():

@@ -1,4 +1,4 @@
-"""Waits for what the system does not announce: another's process, file, mount or control group."""
+"""Polls for changes that send no notification, such as in another process, a file, a mount or a cgroup."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ POLL_S: Final = 0.01
 
 
 def wait_until(condition: Callable[[], bool], timeout_s: float, poll_s: float = POLL_S) -> bool:
-    """Poll `condition`; gives its last value."""
+    """Poll `condition` until it is true or the timeout expires, and return its last value."""
     clock, pause = RealClock(), threading.Event()
     deadline_s = clock.monotonic() + timeout_s
     while not condition():

@@ -1,4 +1,4 @@
-"""Where the machine's programs are, also for root of a `sudo` or a service whose PATH lacks the system's folders."""
+"""Finds the host's programs, even under `sudo` or in a service whose PATH lacks the system directories."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from typing import Final
 
 SYSTEM: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _LACKED: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin"
-"""Of these, what a PATH may be without."""
+"""The system directories that are often missing from PATH."""
 
 
 def find(name: str) -> str | None:
-    """A program's path; None where the machine lacks it."""
+    """Return a program's path, or None if it is not installed."""
     return shutil.which(name, path=f"{os.environ.get('PATH', '')}:{_LACKED}")

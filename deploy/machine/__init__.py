@@ -1,1 +1,1 @@
-"""What Argosy needs and keeps on the machine itself: packages and kubectl."""
+"""Checks and installs what Argosy needs on the host, such as system packages and kubectl."""

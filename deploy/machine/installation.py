@@ -1,6 +1,6 @@
-"""Installs Debian's packages, and keeps to the programs: what packages would start, or start at boot, they do not.
+"""Installs Debian packages without letting them start services, now or at boot.
 
-Services that were there go on as they are. Nothing of how this is done is left behind.
+Existing services are unaffected, and the temporary policy file is removed afterwards.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.machine.packages import FAMILIES, SERVICES
 
 POLICY: Final = "/usr/sbin/policy-rc.d"
-"""Asked before a package starts a service (invoke-rc.d(8)); 101 forbids it."""
+"""The script consulted before a package starts a service (invoke-rc.d(8)). Exit code 101 forbids the start."""
 POLICY_HEADER: Final = "#!/bin/sh\n# Temporary, written by `argosy setup`.\n"
 LOCK_WAIT_S: Final = 600.0
 LOCK_POLL_S: Final = 5.0
 BOOTED: Final = "/run/systemd/system"
-"""There when systemd is the machine's init (sd_booted(3))."""
+"""The directory that exists when systemd is the machine's init (sd_booted(3))."""
 GIVES_WAY: Final = {"busybox"}
-"""What may go: busybox-static has all of it."""
+"""The packages that apt may remove. busybox-static fully replaces busybox."""
 
 
 class InstallationError(UserError):
@@ -34,7 +34,7 @@ class InstallationError(UserError):
 
 
 def install(packages: Collection[str]) -> None:
-    """apt's own output tells how it goes. Raises InstallationError."""
+    """Install packages, showing apt's output. Raises InstallationError on failure."""
     line = [*FAMILIES["debian"].split(), *packages]
     _run(["apt-get", "update", "-q"], "the package lists cannot be fetched")
     _check_removals(line)
@@ -46,7 +46,7 @@ def install(packages: Collection[str]) -> None:
 
 
 def _check_removals(line: Sequence[str]) -> None:
-    """Raises InstallationError where a package that is there would have to go."""
+    """Raise InstallationError if the installation would remove an installed package."""
     simulated = _run([line[0], "-s", *line[1:]], "the packages cannot be installed", quiet=True)
     gone = {words[1] for words in map(str.split, simulated.splitlines()) if words[:1] == ["Remv"]} - GIVES_WAY
     if gone:
@@ -76,9 +76,9 @@ def _not_started(services: Collection[str]) -> Iterator[None]:
 
 
 def _disable(service: str) -> None:
-    """Raises InstallationError."""
+    """Keep a service from starting at boot. Raises InstallationError on failure."""
     if shutil.which("systemctl") is None:
-        # A container, say. The packages have written down all the same what systemd is to start.
+        # Even without systemd, as in a container, the packages have created links that enable their units.
         for unit in ("service", "socket"):
             for link in glob.glob(f"/etc/systemd/system/*.wants/{service}.{unit}"):
                 os.unlink(link)

@@ -20,7 +20,7 @@ from typing import Final
 from argosy.base import extra
 
 LEAST_MINOR: Final = 32
-"""1.32: older ones lack options that are taken for granted; the docs use some."""
+"""The oldest supported minor version. Older ones lack options that the documentation uses."""
 TARGET: Final = "/usr/local/bin/kubectl"
 INSTRUCTIONS: Final = "https://kubernetes.io/docs/tasks/tools/"
 

@@ -1,7 +1,7 @@
-"""Which of a distribution's packages this machine lacks: for clusters, for what is optional in them, for the tests.
+"""Determines which system packages this machine lacks for clusters, optional features and the tests.
 
-What counts is the program, not the package: Docker brings a containerd of its own, which Debian's would push out.
-Every list of system packages is made from this table; `installation` installs them.
+It looks for programs, not packages, because Debian's containerd would displace Docker's. Every list of system
+packages is derived from the table here, and `installation` installs them.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ FAMILIES: Final = {
     "alpine": "apk add",
     "suse": "zypper install",
 }
-"""Distributions whose packages' names are known, each with how it installs them."""
+"""The known distribution families and their install commands."""
 _LIKE: Final = {"ubuntu": "debian", "rhel": "fedora", "centos": "fedora", "opensuse": "suse"}
 
 NAMES: Final[dict[str, tuple[str, ...]]] = {
@@ -57,23 +57,23 @@ NAMES: Final[dict[str, tuple[str, ...]]] = {
     "rabbitmq-server": ("rabbitmq-server",),
     "epmd": ("erlang-base",),
 }
-"""What is looked for, and its package by the order of FAMILIES; one name stands for all."""
+"""Each requirement's package names in the order of FAMILIES. A single name applies to all."""
 RUNTIMES: Final = ("crun", "runc")
-"""One of them does."""
+"""The OCI runtimes, of which one is enough."""
 NODES: Final = (
     *("containerd", "ctr", "ip", "nft", "iptables-restore", "conntrack", "nsenter"),
     *("the CNI plug-ins", "a static busybox"),
 )
 UPLINK: Final = ("slirp4netns",)
 OPTIONAL: Final = ("mkfs.ext4", "nginx")
-"""For disks of their own (`--node-disk`) and for `--ingress`."""
+"""The programs for `--node-disk` and `--ingress`."""
 OPTIONAL_ON_DEBIAN: Final = ("docker-registry", "nginx's stream module")
-"""For `--local-registry`, and for Gateways' TLS, TCP and UDP; other distributions call them otherwise."""
+"""The requirements of `--local-registry` and of TLS, TCP and UDP Gateways, whose names differ elsewhere."""
 TESTS: Final = (
     *("runc", "docker-registry", "etcd", "etcdctl", "h2load", "node", "chromium"),
     *("pg_lsclusters", "mariadbd", "my_print_defaults", "rabbitmq-server", "epmd"),
 )
-"""For this project's own tests; Debian's names only."""
+"""The programs that Argosy's own tests need. Only Debian's package names are known."""
 SERVICES: Final = {
     "containerd": "containerd",
     "nginx-light": "nginx",
@@ -83,21 +83,21 @@ SERVICES: Final = {
     "rabbitmq-server": "rabbitmq-server",
     "erlang-base": "epmd",
 }
-"""What Debian's packages would start, now and at each boot; clusters start their own."""
+"""The service that each Debian package would start. Clusters run their own instances instead."""
 
 
 @dataclass(frozen=True)
 class Distribution:
-    """What /etc/os-release says of this machine."""
+    """This machine's distribution according to /etc/os-release."""
 
     name: str
-    """As people call it, with its release."""
+    """The display name, including the release."""
     family: str
-    """Of FAMILIES; empty for one that is not known."""
+    """A key of FAMILIES, or empty if the distribution is unknown."""
 
 
 def distribution(path: str = OS_RELEASE) -> Distribution:
-    """os-release(5)."""
+    """Identify the distribution from an os-release(5) file."""
     said: dict[str, str] = {}
     try:
         with open(path, encoding="utf-8") as file:
@@ -112,7 +112,7 @@ def distribution(path: str = OS_RELEASE) -> Distribution:
 
 
 def missing(*, uplink: bool = True, optional: bool = False, tests: bool = False) -> list[str]:
-    """What this machine lacks, by the keys of NAMES."""
+    """Return the keys of NAMES that this machine lacks."""
     wanted = (*NODES, *(UPLINK if uplink else ()), *(OPTIONAL if optional else ()), *(TESTS if tests else ()))
     further = OPTIONAL_ON_DEBIAN if optional and distribution().family == "debian" else ()
     result = [name for name in dict.fromkeys((*wanted, *further)) if not is_there(name)]
@@ -122,7 +122,7 @@ def missing(*, uplink: bool = True, optional: bool = False, tests: bool = False)
 
 
 def is_there(name: str) -> bool:
-    """Whether this machine has what a key of NAMES stands for."""
+    """Return whether this machine has the requirement with this key in NAMES."""
     if name == "the CNI plug-ins":
         return any(os.path.exists(f"{folder}/bridge") for folder in CNI_BIN)
     if name == "nginx's stream module":
@@ -133,11 +133,11 @@ def is_there(name: str) -> bool:
 
 
 def names(missing: Iterable[str], family: str) -> list[str]:
-    """Packages that bring what is missing; Debian's names for a distribution that is not known."""
+    """Return the packages that provide the missing requirements, using Debian's names for an unknown family."""
     at = list(FAMILIES).index(family) if family else 0
     return sorted({NAMES[item][at] if len(NAMES[item]) > 1 else NAMES[item][0] for item in missing})
 
 
 def command(packages: Collection[str], family: str) -> str:
-    """What to type as root, to install them."""
+    """Return the command that installs these packages as root."""
     return f"{FAMILIES[family]} {' '.join(packages)}"

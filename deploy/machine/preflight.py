@@ -1,5 +1,4 @@
-"""Refuses a start that cannot work, before anything is changed: by the host checks in `checks`, and by those that
-need the cluster's configuration."""
+"""Rejects a start that cannot work before anything is changed, using `checks` and the cluster's configuration."""
 
 from __future__ import annotations
 
@@ -31,11 +30,11 @@ _ROOT: Final = (
 
 
 class NotReady(UserError):
-    """Something is missing on this machine; each line says what and how to get it."""
+    """This machine lacks something. Each line of the message says what, and how to fix it."""
 
 
 def check(*, uplink: bool) -> None:
-    """For nodes, with or without a control plane. Raises NotReady."""
+    """Check that the host can run nodes. Raises NotReady if not."""
     _check(Plan(uplink=uplink, is_start=True))
     try:
         pod_bridge.check()
@@ -44,7 +43,7 @@ def check(*, uplink: bool) -> None:
 
 
 def check_tunnel(config: ClusterConfig) -> None:
-    """Where it is known from the start that there will be one. Raises NotReady."""
+    """Raise NotReady if the configuration needs a VXLAN tunnel and the kernel has none."""
     if config.cni == "vxlan" or (config.has_own_cni and config.segments > 1):
         try:
             segments.check_tunnel()
@@ -53,7 +52,7 @@ def check_tunnel(config: ClusterConfig) -> None:
 
 
 def check_server() -> None:
-    """For a control plane without nodes. Raises NotReady."""
+    """Check that the host can run a control plane without nodes. Raises NotReady if not."""
     _check(Plan(nodes=False, is_start=True))
 
 
@@ -67,13 +66,13 @@ def check_firewall(config: ClusterConfig, *, is_ignored: bool = False) -> None:
 
 
 def check_families(config: ClusterConfig) -> None:
-    """Raises NotReady."""
+    """Raise NotReady if the cluster uses IPv6 and the kernel lacks it."""
     if IPV6 in config.families and not machine_network.has_ipv6():
         raise NotReady("this kernel has no IPv6 (ipv6.disable=1 switches it off): use --ip-family ipv4")
 
 
 def check_root() -> None:
-    """Raises NotReady."""
+    """Raise NotReady unless running as root."""
     if os.geteuid() != 0:
         raise NotReady(_ROOT)
 
@@ -96,7 +95,7 @@ def _check(plan: Plan) -> None:
 
 
 def check_server_ports(config: ClusterConfig) -> None:
-    """What a control plane in this machine's network listens on must be free. Raises NotReady."""
+    """Raise NotReady if a port that a control plane needs on the host's network is in use."""
     topology = on_machine(config, Surroundings())
     wanted = [(item.ip, item.port, "the API") for item in topology.sockets.values()]
     wanted += [(item.ip, item.grpc_port, "the API's gRPC") for item in topology.control]
@@ -110,7 +109,7 @@ def check_server_ports(config: ClusterConfig) -> None:
 
 
 def check_store_ports(config: ClusterConfig) -> None:
-    """Of a store that comes from loopback into this machine's network. Raises NotReady."""
+    """Raise NotReady unless etcd's ports are free on the host's address, to which it moves from loopback."""
     for item in on_machine(config, Surroundings()).stores:
         for port in (item.client_port, item.peer_port):
             if not port_is_free(port, item.ip):
@@ -120,7 +119,7 @@ def check_store_ports(config: ClusterConfig) -> None:
 
 
 def check_node_network(ip: str) -> None:
-    """A node in this machine's network must not meet another one's. Raises NotReady."""
+    """Raise NotReady if the host's network is already used by a node of another cluster."""
     if any(name == POD_BRIDGE for _, name in socket.if_nameindex()):
         raise NotReady(f"this machine has a network device {POD_BRIDGE}: it is, or was, a node of another cluster")
     if not port_is_free(AGENT_PORT, ip):
@@ -128,9 +127,9 @@ def check_node_network(ip: str) -> None:
 
 
 def choose_port(asked: int, default: int, excluded: Collection[int] = ()) -> int:
-    """The port that was asked for, which must be free; else the first free one from `default`. Raises NotReady.
+    """Return the requested port, or else the first free one from `default`. Raises NotReady if it is taken.
 
-    `excluded` are other clusters'.
+    `excluded` holds the ports of other clusters.
     """
     if asked in excluded:
         raise NotReady(f"port {asked} on 127.0.0.1 is another cluster's; choose another with --port, or leave it out")
@@ -145,13 +144,13 @@ def choose_port(asked: int, default: int, excluded: Collection[int] = ()) -> int
 
 
 def check_file_system(config: ClusterConfig) -> None:
-    """Nodes without a disk of their own keep pods' file systems where an overlay can be. Raises NotReady."""
+    """Raise NotReady if nodes without their own disk would put pods' overlays on another overlay."""
     if any(not node.disk_bytes for node in config.nodes) and file_system(STATE_ROOT) == "overlay":
         raise NotReady(str(disk.OVERLAY))
 
 
 def has_default_route() -> bool:
-    """Whether this machine reaches further networks: an uplink makes sense then."""
+    """Return whether this machine has a default route, without which an uplink is useless."""
     try:
         with open("/proc/net/route", encoding="ascii") as file:
             return any(line.split()[1] == "00000000" for line in file.readlines()[1:])

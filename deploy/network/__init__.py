@@ -1,1 +1,1 @@
-"""The network that a cluster's parts are in: a LAN of namespaces, or this machine's own."""
+"""The network that a cluster's components run in: a private LAN of namespaces, or the host's own."""

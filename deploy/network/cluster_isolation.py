@@ -1,8 +1,7 @@
-"""Keeps a cluster's pods from the other clusters on this machine.
+"""Keeps a cluster's pods from reaching the other clusters on this machine.
 
-By the uplink pods reach what this machine reaches, and it reaches the LAN of each of its clusters. The supervisor has
-the LAN's namespace refuse what is sent to the others' ranges. Each cluster sees to its own LAN only, so it looks from
-time to time which others there are.
+Through the uplink, pods reach whatever the host does, including other clusters' LANs. Each supervisor therefore polls
+for other clusters and adds unreachable routes for their CIDRs to its own LAN.
 """
 
 from __future__ import annotations
@@ -19,16 +18,16 @@ from argosy.deploy.spec.layout import Layout, lan_ipv6
 log = logs.get("deploy.cluster_isolation")
 
 PERIOD_S: Final = 5.0
-"""Less than a new cluster takes until somebody answers in it."""
+"""The poll interval, which is shorter than a new cluster needs to start serving."""
 PROTOCOL: Final = 183
-"""Marks our routes among others'."""
+"""The routing protocol number that marks these routes."""
 
 
 class ClusterIsolation:
-    """`run` lasts until cancelled; the routes go with the LAN's namespace."""
+    """Maintains the routes until `run` is cancelled. They disappear with the LAN's namespace."""
 
     def __init__(self, layout: Layout, lan: str, *, ipv6: bool = False) -> None:
-        """`lan` is the cluster's own range. Without `ipv6` its LAN forwards none of that."""
+        """Take the cluster's own CIDR as `lan`. Without `ipv6`, the LAN forwards no IPv6 to block."""
         self._layout = layout
         self._lan = lan
         self._ipv6 = ipv6
@@ -43,7 +42,7 @@ class ClusterIsolation:
             await asyncio.sleep(PERIOD_S)
 
     def look(self) -> None:
-        """Raises CommandError."""
+        """Update the unreachable routes if the other clusters have changed. Raises CommandError."""
         found = set(ranges.of_others(self._layout.name).values()) - {self._lan}
         if found == self._refused:
             return

@@ -1,8 +1,8 @@
-"""The LAN of a cluster on one machine: a bridge in a namespace of its own, and a namespace with a cable per member.
+"""A cluster's private LAN: a bridge in its own namespace, and a namespace with a veth ("cable") per member.
 
-Members are store members, control-plane groups and nodes. All that the host's own network gets is its way into the
-LAN (`argosy.deploy.network.machine_link`); removing the namespaces removes everything. All of it is idempotent: what
-exists is kept (running processes live in it), what is half there is made anew.
+Members are etcd members, control-plane groups and nodes. The host's network only gets a link into the LAN
+(`argosy.deploy.network.machine_link`), so deleting the namespaces removes everything. All operations are idempotent:
+complete namespaces are kept, as processes run in them, and incomplete ones are recreated.
 """
 
 from __future__ import annotations
@@ -47,15 +47,15 @@ _NODE = {
 }
 _IPV6 = {
     "ipv6/conf/all/disable_ipv6": "0",
-    # Nobody else gives out these addresses, so nothing waits a second to find out.
+    # Only Argosy assigns these addresses, so skip the second that duplicate address detection takes.
     **{f"ipv6/conf/{which}/{name}": "0" for which in ("all", "default") for name in ("accept_dad", "accept_ra")},
     "ipv6/conf/default/accept_redirects": "0",
 }
 _FORWARDING = {"ipv6/conf/all/forwarding": "1"}
 _UPLINK_IPV6 = {"ipv6/conf/default/accept_ra": "2"}
-"""For the link that comes later: its address and route are advertised, also to one that forwards."""
+"""Lets the uplink, which is created later, accept router advertisements although the LAN forwards."""
 _MAPPED = "::ffff:0:0/96"
-"""IPv4 addresses in IPv6's form, by which the uplink would reach what is refused in IPv4's."""
+"""IPv4-mapped addresses, which would bypass the unreachable IPv4 routes through the uplink."""
 LINK_BITS_IPV6 = 64
 NGINX_USER = "www-data"
 NGINX_TABLE = 80
@@ -70,7 +70,7 @@ table {family} argosy {{
   }}
 }}
 """
-"""What answers on the uplink knows its own network only, not the nodes' and pods' addresses."""
+"""Masquerades outbound traffic, because the uplink's peer has no routes to nodes and pods."""
 
 
 class Lan:
@@ -87,9 +87,9 @@ class Lan:
         is_segmented: bool = False,
         pod_bridges: bool = True,
     ) -> None:
-        """`lan` is its range. With `uplink`, nodes and pods may leave by the link `UPLINK`.
+        """Take the LAN's CIDR as `lan`. With `uplink`, nodes and pods get outbound access through `UPLINK`.
 
-        It always has IPv4, and IPv6 too where one of the pods' ranges does.
+        The LAN always has IPv4, and also IPv6 if a pod CIDR does.
         """
         self._layout = layout
         self._lan = lan
@@ -101,10 +101,10 @@ class Lan:
         self._pod_bridges = pod_bridges
         self._marks = f"{layout.run}/{_READY_DIRECTORY}"
         self._further: dict[str, tuple[str, ...]] = {}
-        """Addresses that members were given beside their own."""
+        """The additional addresses that each member was given."""
 
     def ensure(self, members: Sequence[NetworkMember]) -> None:
-        """Make the bridge and every member that is not whole. Raises CommandError, OSError."""
+        """Create the bridge and every member that is missing or incomplete. Raises CommandError or OSError."""
         os.makedirs(self._marks, mode=0o700, exist_ok=True)
         if not self._is_whole("lan"):
             self.remove()
@@ -118,7 +118,10 @@ class Lan:
             self._give_further(member)
 
     def _give_further(self, member: NetworkMember) -> None:
-        """Not on its cable, where the kernel might choose one for what asks for no address."""
+        """Put a member's additional addresses on `lo`.
+
+        On its veth, the kernel might pick one as the default source.
+        """
         own, lan = self._layout.namespace(member.name), self._layout.namespace("lan")
         gone = set(self._further.get(member.name, ())) - set(member.further_ips)
         netns.batch([_on_loopback("del", ip) for ip in gone], own, force=True)
@@ -131,7 +134,7 @@ class Lan:
             self._dial_pods_from(own, address)
 
     def _dial_pods_from(self, namespace: str, address: str) -> None:
-        """What nginx's workers send to pods takes a route of their own, which names that source."""
+        """Route the traffic of nginx's workers to pods through a separate table that sets this source address."""
         import pwd
 
         try:
@@ -146,25 +149,25 @@ class Lan:
             netns.tool([*ip, "rule", "add", "uidrange", f"{user}-{user}", "table", str(NGINX_TABLE)])
 
     def remove_member(self, name: str) -> None:
-        """Unplug a member and remove its namespace; whatever it held goes with it."""
+        """Detach a member and delete its namespace with everything in it."""
         self._unmark(name)
         if self._layout.namespace("lan") in netns.names():
             netns.batch([f"link del {cable(name)}"], self._layout.namespace("lan"), force=True)
         self._delete([name])
 
     def remove(self) -> None:
-        """Remove every namespace of the cluster, also those that nothing remembers."""
+        """Delete all of the cluster's namespaces, including unrecorded ones."""
         members = [name.removeprefix(self._layout.prefix) for name in self._existing()]
         shutil.rmtree(self._marks, ignore_errors=True)
         machine_link.remove(self._layout)
         self._delete(members)
 
     def namespaces(self) -> list[str]:
-        """Paths of the cluster's namespaces that exist."""
+        """Return the paths of the cluster's existing namespaces."""
         return [f"{netns.FOLDER}/{name}" for name in self._existing()]
 
     def set_pod_routes(self, routes: dict[str, str]) -> None:
-        """Pod CIDR → node address, in the LAN's namespace, where control plane and uplink reach pods from."""
+        """Route pod CIDRs to node addresses in the LAN's namespace, for the control plane and the uplink."""
         commands = [f"route replace {cidr} via {gateway}" for cidr, gateway in sorted(routes.items())]
         netns.batch(commands, self._layout.namespace("lan"))
 
@@ -174,7 +177,7 @@ class Lan:
     def _existing(self) -> list[str]:
         from argosy.deploy.spec.layout import member_of
 
-        # A node may have any name, so what its namespace's says of the cluster is not always clear.
+        # A node may have any name, so a namespace's name does not always identify its cluster.
         known: set[str] = set()
         for folder in (self._marks, os.path.dirname(self._layout.node("any"))):
             with contextlib.suppress(FileNotFoundError):
@@ -196,7 +199,7 @@ class Lan:
         netns.batch(
             [
                 "link set lo up",
-                # Its own address: without one it takes a port's, and another one whenever ports come and go.
+                # Fix the MAC address, or the bridge would take a port's and change it as ports come and go.
                 f"link add {BRIDGE} address {BRIDGE_ADDRESS} type bridge",
                 *(f"addr add {address} dev {BRIDGE}" for address in self._on_link(self._gateway)),
                 f"link set {BRIDGE} up",
@@ -219,12 +222,12 @@ class Lan:
             netns.set_sysctls(path, _UPLINK_IPV6)
 
     def _on_link(self, address: str) -> list[str]:
-        """A member's addresses with their prefixes."""
+        """Return a member's addresses with their prefix lengths."""
         six = [f"{twin(address, IPV6)}/{LINK_BITS_IPV6}"] if self._has_ipv6 else []
         return [f"{address}/{LAN_PREFIX_BITS}", *six]
 
     def _connect_machine(self) -> None:
-        """The cluster does without, where something else has its range by now."""
+        """Link the host to the LAN. If the CIDR is now in use on the host, log a warning and continue."""
         if machine_link.is_there(self._layout):
             return
         try:
@@ -241,7 +244,7 @@ class Lan:
         self._delete(stale)
         netns.batch([f"netns add {layout.namespace(member.name)}" for member in members])
         if self._has_ipv6:
-            for member in members:  # before its link is made, which takes the defaults
+            for member in members:  # before its link is created, which inherits the defaults
                 settings = _IPV6 | (_FORWARDING if member.is_node else {"ipv6/ip_nonlocal_bind": "1"})
                 netns.set_sysctls(layout.namespace_path(member.name), settings)
         cables = []
@@ -275,7 +278,7 @@ class Lan:
         netns.batch([f"netns del {name}" for name in wanted if name in existing], force=True)
 
     def _is_whole(self, member: str) -> bool:
-        """Made to the end, and by a kernel that still runs: the mark names the namespace's inode."""
+        """Return whether a member's namespace was set up completely, which a marker with its inode records."""
         with contextlib.suppress(OSError), open(f"{self._marks}/{member}", encoding="ascii") as file:
             return file.read() == str(os.stat(self._layout.namespace_path(member)).st_ino)
         return False
@@ -291,14 +294,14 @@ class Lan:
 
 
 def _on_loopback(verb: str, ip: str) -> str:
-    """In IPv4 a range on `lo` makes every address of it the member's; in IPv6 only a route does."""
+    """Return the `ip` command for an address or CIDR on `lo`. An IPv6 CIDR needs a local route."""
     if family_of(ip) == IPV6 and "/" in ip:
         return f"route {verb} local {ip} dev lo"
     return f"addr {verb} {ipaddress.ip_interface(ip)} dev lo"
 
 
 def cable(member: str) -> str:
-    """The bridge's end of a member's cable; interface names have 15 characters at most."""
+    """Return the name of the bridge's end of a member's veth, within the limit of 15 characters."""
     if len(member) <= 13:
         return f"v-{member}"
     import hashlib

@@ -1,17 +1,15 @@
-"""How this machine itself reaches the LAN of a cluster: a cable into the LAN's namespace, and a route for its range.
+"""Connects the host to a cluster's LAN with a veth into the LAN's namespace and a route for its CIDR.
 
-So `curl` from the machine's own shell gets answers from load balancers, node ports and the ingress. The way is open
-in that direction only, and for the machine only:
+This lets `curl` on the host reach load balancers, node ports and the ingress. Only the host itself can use the link,
+and only towards the cluster:
 
-- What comes from the LAN by this cable and answers nobody is dropped in the LAN's namespace: nodes and pods reach no
-  service of the machine by it.
-- The machine sends from an address that it uses on this cable alone. Its scope keeps the kernel from choosing that
-  one for what the machine forwards and masquerades for others, and the LAN takes packets from no other address. So
-  neither other machines nor a container runtime's networks get in.
-- IPv6 has no such scope. There the machine sends with the highest hop limit, which nothing that it forwards can have
-  (RFC 5082).
+- The LAN's namespace drops everything but replies, so nodes and pods cannot reach the host's services this way.
+- The LAN accepts only a source address that the host uses on this veth alone. Its link scope keeps the kernel from
+  masquerading forwarded traffic to it, so other machines and container networks cannot get in.
+- IPv6 has no such scope, so the host sends with the maximum hop limit, which forwarded packets cannot have (RFC
+  5082).
 
-Cable, address and route are one device of the machine; they go with it, and it goes with the LAN's namespace.
+The address and route disappear with the veth, and the veth with the LAN's namespace.
 """
 
 from __future__ import annotations
@@ -61,31 +59,31 @@ _LAN_LOCAL, _MACHINE_LOCAL = "fe80::1", "fe80::2"
 
 
 def device(layout: Layout) -> str:
-    """The machine's end. Interface names have 15 characters at most; its alias says the whole of it."""
+    """Return the name of the host's end, hashed if over 15 characters. Its alias holds the full name."""
     name = f"argosy-{layout.name}"
     return name if len(name) <= 15 else "argosy-" + hashlib.sha256(layout.name.encode()).hexdigest()[:8]
 
 
 def is_there(layout: Layout) -> bool:
-    """Whether the machine reaches this cluster's LAN."""
+    """Return whether the host has a link to this cluster's LAN."""
     return any(name == device(layout) for _, name in socket.if_nameindex())
 
 
 def make(layout: Layout, lan: str, bridge: str, *, ipv6: bool = False) -> None:
-    """Connect the machine to the LAN's namespace, whose other members are on `bridge`.
+    """Connect the host to the LAN's namespace, whose members are on `bridge`.
 
-    Raises TakenError, having changed nothing, when something else of this machine has the LAN's range; CommandError.
+    Raises TakenError, with nothing changed, if the LAN's CIDR is in use on the host, or CommandError.
     """
     ranges.check(lan, ipv6=ipv6)
     own, inside = device(layout), layout.namespace("lan")
     machine, gateway = on(lan, MACHINE_IP), on(lan, GATEWAY)
     rules = _RULES.format(end=LAN_END, machine=machine)
     netns.tool(["nsenter", f"--net={layout.namespace_path('lan')}", "--", "nft", "-f", "-"], stdin=rules)
-    # Its neighbours on the bridge ask who has the machine's address: the LAN's namespace says that it does, at once.
+    # The LAN's namespace proxies ARP for the host's address. Make it reply without delay.
     netns.set_sysctls(layout.namespace_path("lan"), {f"ipv4/neigh/{bridge}/proxy_delay": "0"})
     netns.batch([f"link add {own} type veth peer name {LAN_END} netns {inside}"])
     try:
-        # No addresses of IPv6 but those given below. A kernel without it refuses to hear of it.
+        # Generate no IPv6 addresses. Errors are ignored, because a kernel without IPv6 rejects this.
         netns.batch([f"link set {own} addrgenmode none"], force=True)
         netns.batch([f"link set {LAN_END} addrgenmode none"], inside, force=True)
         netns.batch(
@@ -100,7 +98,7 @@ def make(layout: Layout, lan: str, bridge: str, *, ipv6: bool = False) -> None:
             [
                 f"addr add {machine} peer {gateway} dev {own} scope link",
                 f"link set {own} up alias argosy-{layout.name}",
-                # Not `replace`: of two clusters that ask for one range at the same time the second is refused.
+                # Use `add`, not `replace`, so that the second of two clusters racing for one CIDR fails.
                 f"route add {lan} via {gateway} dev {own} src {machine}",
             ]
         )
@@ -112,7 +110,7 @@ def make(layout: Layout, lan: str, bridge: str, *, ipv6: bool = False) -> None:
 
 
 def _add_ipv6(layout: Layout, lan: str, bridge: str) -> None:
-    """Raises CommandError."""
+    """Add the link's IPv6 addresses, routes and filter rules. Raises CommandError."""
     own, path, machine = device(layout), layout.namespace_path("lan"), twin(on(lan, MACHINE_IP), IPV6)
     rules = _RULES_IPV6.format(end=LAN_END, machine=machine, hops=_HOPS)
     netns.tool(["nsenter", f"--net={path}", "--", "nft", "-f", "-"], stdin=rules)
@@ -132,7 +130,7 @@ def _add_ipv6(layout: Layout, lan: str, bridge: str) -> None:
     netns.batch(
         [
             f"addr add {_MACHINE_LOCAL}/64 dev {own} nodad",
-            # Deprecated from the start: the machine sends from it only where a route says so.
+            # The address is deprecated, so the host uses it as a source only where a route says so.
             f"addr add {machine}/128 dev {own} nodad preferred_lft 0",
             f"route add {lan_ipv6(lan)} via {_LAN_LOCAL} dev {own} src {machine} hoplimit {_HOPS}",
         ]
@@ -140,6 +138,6 @@ def _add_ipv6(layout: Layout, lan: str, bridge: str) -> None:
 
 
 def remove(layout: Layout) -> None:
-    """Nothing of it stays on the machine. One that is not there is fine."""
+    """Delete the host's link to the LAN, if it exists."""
     if is_there(layout):
         netns.batch([f"link del {device(layout)}"], force=True)

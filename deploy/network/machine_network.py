@@ -1,8 +1,8 @@
-"""The network of this machine, for a control plane or a node in it (`argosy server`, `argosy join`).
+"""Prepares the host's own network for a control plane or node (`argosy server`, `argosy join`).
 
-Nothing of the machine's own is changed but a few settings that a node needs, which are noted first and put back; what
-a node adds (bridge, links, routes, rules) is taken away by `argosy.node_agent.cleanup`. Marks below the cluster's run
-folder say what was done: like what they speak of, they do not outlive a reboot.
+It changes only a few sysctls that a node needs, which are saved first and restored later. `argosy.node_agent.cleanup`
+removes what a node adds (bridge, links, routes, rules). Marker files in the cluster's run directory record what was
+done and, like those changes, do not survive a reboot.
 """
 
 from __future__ import annotations
@@ -33,26 +33,26 @@ SETTINGS: Final = {
     "ipv4/ip_forward": "1",
     "ipv4/conf/all/route_localnet": "1",
 }
-"""What a node needs, below /proc/sys/net."""
+"""The sysctls under /proc/sys/net that a node needs."""
 FORWARDING_IPV6: Final = "ipv6/conf/all/forwarding"
 ROUTE_PROTOCOL: Final = 185
 ROUTE_METRIC: Final = 4096
-"""The control plane's routes to pods give way to those of a node on the same machine."""
+"""The metric of the control plane's pod routes, which lose to those of a node on the same machine."""
 KEPT_METRIC: Final = 8192
-"""Of the route for all pods' addresses: those that nobody has are refused here. Every other route to pods wins."""
+"""The metric of the unreachable route for the whole pod CIDR, which loses to every other pod route."""
 _IPV6_ADDR_PREFERENCES: Final = 72
 _PREFER_LASTING: Final = 2
 """IPV6_PREFER_SRC_PUBLIC: not a temporary address (RFC 8981)."""
 RESOLVERS: Final = ("/run/systemd/resolve/resolv.conf", "/etc/resolv.conf")
-"""The first is what stands behind systemd's stub on loopback."""
+"""The resolv.conf files. The first lists the servers behind systemd's stub resolver."""
 
 
 class NoAddress(UserError):
-    """This machine's address is not to be found or not usable; the message says what to give."""
+    """This machine's address cannot be found or used. The message says what to specify."""
 
 
 class MachineNetwork:
-    """What one cluster does to the network that its processes are in. Runs in that network."""
+    """One cluster's changes to the host's network. It must be used from within that network."""
 
     def __init__(
         self,
@@ -63,7 +63,7 @@ class MachineNetwork:
         *,
         own_cni: bool = True,
     ) -> None:
-        """`addresses` are this machine's own; removing needs none. Of each there is one for each IP family."""
+        """Take the host's addresses and the cluster's CIDRs, one per IP family. Removal needs no addresses."""
         self._marks = f"{layout.run}/machine"
         self._cluster = layout.name
         self._addresses = addresses
@@ -72,7 +72,7 @@ class MachineNetwork:
         self._own_cni = own_cni
 
     def ensure(self, members: Sequence[NetworkMember]) -> None:
-        """Make the machine fit for its nodes. Raises OSError."""
+        """Prepare the host's network for its nodes. Raises OSError."""
         os.makedirs(f"{self._marks}/nodes", mode=0o700, exist_ok=True)
         for member in members:
             if member.is_node:
@@ -84,14 +84,14 @@ class MachineNetwork:
                     self._open_way_out()
 
     def _open_way_out(self) -> None:
-        """Let pods reach what is not of the cluster. Raises CommandError."""
+        """Give pods outbound access by masquerading. Raises CommandError."""
         for table in masquerade_tables(self._pods, self._services):
             netns.tool(["nft", "-f", "-"], stdin=table.script)
         own = f"proto {ROUTE_PROTOCOL} metric {KEPT_METRIC}"
         netns.batch(f"route replace unreachable {pods} {own}" for pods in self._pods)
 
     def remove_member(self, name: str) -> None:
-        """Take away what a node put into the network. Raises CommandError."""
+        """Remove what a node added to the network. Raises CommandError."""
         if os.path.exists(f"{self._marks}/nodes/{name}"):
             environment = [f"{key}={value}" for key, value in children.inherit_environment(("PYTHONPATH",)).items()]
             netns.tool(["env", *environment, sys.executable, "-m", "argosy.node_agent.cleanup"])
@@ -103,7 +103,7 @@ class MachineNetwork:
             os.unlink(f"{self._marks}/nodes/{name}")
 
     def remove(self) -> None:
-        """Take away everything, and put the settings back. Raises CommandError, OSError."""
+        """Remove all changes and restore the sysctls. Raises CommandError or OSError."""
         with contextlib.suppress(FileNotFoundError):
             for name in os.listdir(f"{self._marks}/nodes"):
                 self.remove_member(name)
@@ -121,12 +121,13 @@ class MachineNetwork:
         shutil.rmtree(self._marks, ignore_errors=True)
 
     def namespaces(self) -> list[str]:
-        """None is the cluster's own."""
+        """Return an empty list, as the cluster has no namespaces of its own."""
         return []
 
     def set_pod_routes(self, routes: dict[str, str]) -> None:
-        """Pod CIDR → node address, for the API server. Pods of a node on this machine are at hand, and those of
-        other segments are behind the tunnel."""
+        """Route pod CIDRs to node addresses for the API server, except for local nodes and those behind the
+        tunnel.
+        """
         with open(f"{self._marks}/routes", "w", encoding="ascii"):
             pass
         kernel = Kernel()
@@ -146,7 +147,7 @@ class MachineNetwork:
             self.remove_pod_routes([line.split()[0] for line in shown.splitlines() if " via " in line])
 
     def _set(self) -> None:
-        """Write the settings; what they were before the first time is noted before that."""
+        """Write the sysctls, first saving their original values if that has not been done."""
         settings = SETTINGS | (_settings_ipv6() if of_family(self._pods, IPV6) else {})
         if not os.path.exists(self._notes):
             found = {name: value for name in settings if (value := _read(name)) is not None}
@@ -171,13 +172,15 @@ class MachineNetwork:
 
 
 def has_ipv6() -> bool:
-    """Whether the kernel does."""
+    """Return whether the kernel supports IPv6."""
     return _read(FORWARDING_IPV6) is not None
 
 
 def _settings_ipv6() -> dict[str, str]:
-    """Forwarding, in this order: a machine that forwards ignores its router's advertisements, and drops the default
-    route that it has by them, unless a link's `accept_ra` is 2."""
+    """Return the sysctls that enable IPv6 forwarding, in the order in which to write them.
+
+    A forwarding host ignores router advertisements and drops its default route, unless `accept_ra` is already 2.
+    """
     links = [name for _, name in socket.if_nameindex() if name != "lo"]
     listening = [name for name in links if _read(f"ipv6/conf/{name}/forwarding") == "0"]
     switches = [f"ipv6/conf/{name}/accept_ra" for name in listening]
@@ -198,12 +201,12 @@ def _write(name: str, value: str) -> None:
 
 
 def surroundings(*, ipv6: bool = False) -> Surroundings:
-    """What a node takes over from this machine; resolvers of IPv6 only with `ipv6`."""
+    """Read the host's resolver settings for nodes. IPv6 nameservers are included only with `ipv6`."""
     files = [_resolver(path) for path in RESOLVERS]
     found = [_nameservers(file, ipv6) for file in files]
     every = next((servers for servers in reversed(found) if servers), ())
     reachable = next((servers for servers in found if any(not _is_loopback(item) for item in servers)), ())
-    # Where the servers are from, as kubeadm has the kubelet read it; else what the machine's own programs read.
+    # Use the file that supplied the nameservers, as kubeadm does for the kubelet, or else /etc/resolv.conf.
     resolver = files[found.index(reachable)] if reachable else files[-1]
     try:
         with open("/etc/hosts", encoding="utf-8", errors="replace") as file:
@@ -230,7 +233,7 @@ def _resolver(path: str) -> Resolver:
 
 
 def _nameservers(file: Resolver, ipv6: bool) -> tuple[str, ...]:
-    """Addresses of the `nameserver` lines, but for those of one link, which no pod is on."""
+    """Return the `nameserver` addresses, except link-scoped ones, which pods cannot reach."""
     found = []
     for words in file:
         with contextlib.suppress(ValueError, IndexError):
@@ -240,7 +243,7 @@ def _nameservers(file: Resolver, ipv6: bool) -> tuple[str, ...]:
 
 
 def _last(file: Resolver, name: str) -> tuple[str, ...]:
-    """What the last line of that name says, as only that one counts."""
+    """Return the values of the last line with this keyword, which is the only one that counts."""
     return next((tuple(words[1:]) for words in reversed(file) if words[0] == name), ())
 
 
@@ -249,11 +252,11 @@ def _is_loopback(address: str) -> bool:
 
 
 def own_address(towards: str = "", family: str = IPV4) -> str:
-    """This machine's address on the way to a host; without one, on its default route.
+    """Return this machine's source address towards a host, or on its default route. Raises NoAddress.
 
-    `family` is of that route, or of a host that is given by name. Raises NoAddress.
+    `family` applies to the default route, or to a host given by name.
     """
-    # Addresses for documentation: nothing is sent, the kernel only says which way it would go.
+    # These are documentation addresses. Nothing is sent: the kernel only selects a route.
     target = towards or ("2001:db8::1" if family == IPV6 else "192.0.2.1")
     try:
         is_ipv6 = family_of(target) == IPV6 or (family == IPV6 and not target.replace(".", "").isdecimal())
@@ -269,8 +272,7 @@ def own_address(towards: str = "", family: str = IPV4) -> str:
 
 
 def check_address(address: str, flag: str) -> str:
-    """An address by which other machines can reach this one, as the kernel spells it. Raises NoAddress naming the
-    flag."""
+    """Validate and normalize a local address that other machines can reach. Raises NoAddress naming the flag."""
     try:
         parsed = ipaddress.ip_address(address)
     except ValueError:

@@ -1,6 +1,6 @@
-"""The two kinds of network that a cluster's parts can be in, behind one protocol; the configuration says which.
+"""The common interface of a cluster's two kinds of network: a private LAN, or the host's own.
 
-The supervisor makes and removes it, `argosy.deploy.network.routes` keeps its routes to pods,
+The supervisor creates and removes it, `argosy.deploy.network.routes` maintains its pod routes, and
 `argosy.deploy.lifecycle.cleanup` removes both kinds.
 """
 
@@ -19,22 +19,22 @@ from argosy.deploy.spec.topology import NetworkMember, Topology, on_lan, on_mach
 
 
 class Network(Protocol):
-    """Idempotent throughout. Everything raises CommandError or OSError."""
+    """A cluster's network. All methods are idempotent, and may raise CommandError or OSError."""
 
     def ensure(self, members: Sequence[NetworkMember]) -> None:
-        """Make what is missing for these members."""
+        """Create whatever is missing for these members."""
 
     def remove_member(self, name: str) -> None:
-        """What one member held goes."""
+        """Remove one member's part of the network."""
 
     def remove(self) -> None:
-        """Everything goes."""
+        """Remove the whole network."""
 
     def namespaces(self) -> list[str]:
-        """Paths of the cluster's own namespaces that exist."""
+        """Return the paths of the cluster's existing namespaces."""
 
     def set_pod_routes(self, routes: dict[str, str]) -> None:
-        """Pod CIDR → node address, for the control plane."""
+        """Route each pod CIDR to its node's address, for the control plane."""
 
     def remove_pod_routes(self, cidrs: Sequence[str]) -> None: ...
 
@@ -56,12 +56,12 @@ def network_of(layout: Layout, config: ClusterConfig) -> Network:
 
 
 def every_network(layout: Layout) -> tuple[Network, ...]:
-    """For removing what is there when no configuration says which it was."""
+    """Return both kinds of network, for cleanup when the configuration is gone."""
     return Lan(layout), MachineNetwork(layout)
 
 
 def topology_of(layout: Layout, config: ClusterConfig) -> Topology:
-    """Where everything is."""
+    """Return the cluster's topology, using the host's current resolver settings."""
     if config.is_on_lan:
         return on_lan(layout, config, machine_network.surroundings())
     return on_machine(config, machine_network.surroundings(ipv6=IPV6 in config.families))

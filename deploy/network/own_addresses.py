@@ -1,4 +1,4 @@
-"""This machine's addresses in a cluster of several machines: one for each of the cluster's IP families."""
+"""Determines this machine's addresses in a multi-machine cluster, one per IP family."""
 
 from __future__ import annotations
 
@@ -15,12 +15,11 @@ from argosy.deploy.network.machine_network import NoAddress
 from argosy.deploy.spec.cluster import ClusterConfig
 
 _PASSING: Final = ("temporary", "deprecated", "tentative", "secondary")
-"""Flags of addresses that a node is not known by."""
+"""The flags that make an address unsuitable as a node's address."""
 
 
 def known(given: str, flag: str, towards: str = "", family: str = IPV4) -> tuple[str, ...]:
-    """Those of a flag, with a comma between two; without any, the one on the way to a host, or of the default route
-    of `family`. Raises NoAddress."""
+    """Return the comma-separated addresses in `given`, or else one chosen by routing. Raises NoAddress."""
     parts = [part.strip() for part in given.split(",") if part.strip()] or [_routed(towards, family)]
     found = tuple(machine_network.check_address(part, flag) for part in parts)
     if len(set(map(family_of, found))) < len(found):
@@ -29,9 +28,9 @@ def known(given: str, flag: str, towards: str = "", family: str = IPV4) -> tuple
 
 
 def placed(config: ClusterConfig, addresses: Sequence[str], flag: str, *, are_given: bool) -> ClusterConfig:
-    """With this machine's addresses: those that are `known`, and for a family that they lack, one of the same link.
+    """Return the configuration with these addresses, taking a missing family's from the same link.
 
-    Raises NoAddress, CommandError.
+    Raises NoAddress or CommandError.
     """
     for address in addresses:
         if are_given and family_of(address) not in config.families:
@@ -41,7 +40,7 @@ def placed(config: ClusterConfig, addresses: Sequence[str], flag: str, *, are_gi
 
 
 def _routed(towards: str, family: str) -> str:
-    """By the other family where there is no way by this one."""
+    """Return the source address towards a host, falling back to the other IP family."""
     try:
         return machine_network.own_address(towards, family)
     except NoAddress as error:

@@ -1,9 +1,8 @@
-"""The bridge of a node's pods, which hands packets between them to the node's rules.
+"""Sets up a node's pod bridge so that traffic between its pods passes through the node's IP rules.
 
-A bridge passes packets from port to port below the rules for IP, so between pods of one node no NetworkPolicy would
-hold, and what a Service's pod answers would come from an address that nobody asked. The kernel's br_netfilter changes
-that for every bridge of the machine, libvirt's and Docker's too. Here such packets are addressed to the pods' bridge
-itself instead, and so take the way of all others.
+Bridged packets bypass those rules, so NetworkPolicies would not apply within a node and Service replies would come
+from the wrong address. br_netfilter fixes that, but for every bridge on the host, including libvirt's and Docker's.
+Instead, such packets are readdressed to the bridge itself, so that they are routed like all others.
 """
 
 from __future__ import annotations
@@ -28,19 +27,18 @@ MISSING: Final = (
 
 
 def check() -> None:
-    """Changes nothing, as it tries in a network of its own. Raises CommandError, naming what the kernel lacks."""
+    """Try the rules in a temporary namespace. Raises CommandError naming what the kernel lacks."""
     _apply(["unshare", "--net", "--"], ["10.0.0.0/8"], ADDRESS)
 
 
 def make(path: str, pods: Sequence[str]) -> None:
-    """In the network namespace at `path`; empty: this one. `pods` are their ranges. Idempotent; a bridge that is
-    there stays. Raises CommandError as `check` does."""
+    """Ensure the bridge and its rules in the namespace at `path`, or in ours if empty. Raises CommandError."""
     inside = ["nsenter", f"--net={path}", "--"] if path else []
     with contextlib.suppress(netns.CommandError):
         netns.tool([*inside, "ip", "link", "add", POD_BRIDGE, "address", ADDRESS, "type", "bridge"])
     (link,) = json.loads(netns.tool([*inside, "ip", "-j", "link", "show", POD_BRIDGE]))
     if of_family(pods, IPV6):
-        # The first pod would wait for its gateway's address, and no pod is to tell its node of routes.
+        # Duplicate address detection would delay the first pod, and pods must not advertise routes.
         own = {f"ipv6/conf/{POD_BRIDGE}/{name}": "0" for name in ("disable_ipv6", "accept_dad", "accept_ra")}
         netns.set_sysctls(path or "/proc/self/ns/net", own)
     _apply(inside, pods, link["address"])
@@ -57,19 +55,19 @@ def _apply(inside: list[str], pods: Sequence[str], address: str) -> None:
 
 
 def _load_br_netfilter() -> None:
-    """Nothing comes of it in a container, or where the kernel has it built in."""
+    """Try to load br_netfilter, which has no effect in a container or if it is built in."""
     with contextlib.suppress(netns.CommandError):
         netns.tool(["modprobe", "br_netfilter"])
 
 
 def _is_on(inside: list[str], switch: str) -> bool:
-    """br_netfilter's switches are those of the network namespace."""
+    """Return whether a br_netfilter sysctl is enabled in the target network namespace."""
     with contextlib.suppress(netns.CommandError):
         return netns.tool([*inside, "cat", switch]).strip() == "1"
     return False
 
 
 def remove() -> None:
-    """The rules in this network namespace; a kernel that has no such tables has none of ours."""
+    """Remove the bridge's rules from this namespace, if the kernel supports them at all."""
     with contextlib.suppress(netns.CommandError):
         netns.tool(["nft", "-f", "-"], stdin=f"add table {BRIDGE_TABLE}\ndelete table {BRIDGE_TABLE}\n")

@@ -1,7 +1,6 @@
-"""Which range of addresses the LAN of a new cluster gets: one that nothing else on this machine has.
+"""Chooses a CIDR for a new cluster's LAN that nothing else on this machine uses.
 
-The machine reaches each of its clusters by a route for that range, so two clusters cannot share one, and none may lie
-where the machine's own networks are.
+The host routes each cluster's CIDR to its LAN, so it must not overlap other clusters or the host's own networks.
 """
 
 from __future__ import annotations
@@ -22,24 +21,24 @@ from argosy.deploy.spec.layout import LAN_CIDR, Layout, lan_ipv6
 
 CANDIDATES: Final = (
     *(f"10.{number}.0.0/16" for number in range(77, 96)),
-    # For machines whose way to a company's network is a route for all of 10.0.0.0/8.
+    # These are for hosts that route all of 10.0.0.0/8 to a corporate network.
     *("198.18.0.0/16", "198.19.0.0/16"),
 )
 LEAST_BITS: Final = 8
-"""Wider routes are for the whole world, as `0.0.0.0/1` and `128.0.0.0/1` of VPNs."""
+"""Routes with shorter prefixes, such as a VPN's `0.0.0.0/1`, are default routes and do not count as conflicts."""
 LEAST_BITS_IPV6: Final = 16
-"""A route for all unique local addresses, `fc00::/7`, claims none of them."""
+"""The same limit for IPv6, so that a route for all of `fc00::/7` is no conflict."""
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 
 class TakenError(UserError):
-    """Something else of this machine has the range of a LAN; the message names it."""
+    """A LAN's CIDR is already in use on this machine. The message says by what."""
 
 
 def choose(config: ClusterConfig) -> str:
-    """A range for the LAN of a new cluster: the first free one; where none is, that of the first cluster.
+    """Return the first free CIDR for a new cluster's LAN, or the default one if none is free.
 
-    An address of 10.77.0.0/16 in the configuration has always been on the LAN, which then is there.
+    A configuration that names an address in 10.77.0.0/16 gets that CIDR, as it has always meant the LAN.
     """
     named = _addresses_in(config)
     if any(address in ipaddress.ip_network(LAN_CIDR) for address in named):
@@ -55,7 +54,7 @@ def choose(config: ClusterConfig) -> str:
 
 
 def check(lan: str, *, ipv6: bool = False) -> None:
-    """Raises TakenError when a network of this machine overlaps the range, CommandError."""
+    """Raise TakenError if a route on this machine overlaps the CIDR. May also raise CommandError."""
     for network, device in networks(ipv6).items():
         for wanted in _of_lan(lan, ipv6):
             if network.overlaps(wanted):
@@ -67,7 +66,7 @@ def _of_lan(lan: str, ipv6: bool) -> list[Network]:
 
 
 def networks(ipv6: bool) -> dict[Network, str]:
-    """Where this machine's routes lead, those to its own addresses among them, and by which device."""
+    """Return the destinations of this machine's routes, including local ones, with their devices."""
     found = {}
     for family, least_bits in (("-4", LEAST_BITS), ("-6", LEAST_BITS_IPV6))[: 1 + ipv6]:
         for route in json.loads(netns.tool(["ip", "-json", family, "route", "show", "table", "all"]) or "[]"):
@@ -79,7 +78,7 @@ def networks(ipv6: bool) -> dict[Network, str]:
 
 
 def of_others(name: str) -> dict[str, str]:
-    """The ranges of the other clusters on this machine, by cluster; they may be stopped now."""
+    """Return the LAN CIDRs of the other clusters on this machine, running or not, by name."""
     result = {}
     for other in cluster.clusters():
         with contextlib.suppress(ConfigError, ValueError):
@@ -90,7 +89,7 @@ def of_others(name: str) -> dict[str, str]:
 
 
 def _addresses_in(config: ClusterConfig) -> Collection[ipaddress.IPv4Address]:
-    """Of the servers that the cluster is to reach."""
+    """Return the IPv4 addresses of the configured etcd servers and registries."""
     urls = [*config.etcd_servers, *(item.partition("=")[2] for item in config.registries)]
     found = set()
     for url in urls:

@@ -1,9 +1,9 @@
-"""Leads nodes' pulls from `localhost:PORT` to the registry there: on the node if one listens, else on this machine.
+"""Forwards nodes' pulls from `localhost:PORT` to the registry on that port: on the node, or else on the host.
 
-A node's loopback is not the machine's. The supervisor therefore listens on a port of each node's loopback, where
-`argosy.deploy.config.loopback_registries` sends containerd. This is no way out for pods: only those with
-`hostNetwork` reach the port, a request needs a key that only the node's root can read, and nothing is passed on but
-the head of one request for a manifest or a blob. The answer is copied as it is: this is a relay with a guard.
+A node's loopback is not the host's, so the supervisor listens on each node's loopback, where
+`argosy.deploy.config.loopback_registries` points containerd. Pods cannot use this to escape: only `hostNetwork` pods
+reach the port, a request needs a key that only the node's root can read, and only the headers of one manifest or blob
+request are forwarded. The response is copied unchanged.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from argosy.deploy.spec.topology import LOOPBACK
 HEAD_S: Final = 10.0
 CONNECT_S: Final = 3.0
 MOST_PULLS: Final = 128
-"""Connections of one node at a time; containerd makes 8 for an image."""
+"""The limit on concurrent connections per node. containerd opens 8 per image."""
 CHUNK_BYTES: Final = 256 << 10
 _REGISTRY: Final = r"(?P<host>localhost|127(?:\.[0-9]{1,3}){3}|\[::1\]):(?P<port>[0-9]{1,5})"
 _PULL: Final = re.compile(
@@ -38,14 +38,14 @@ _PULL: Final = re.compile(
     r"(?P<path>(?:/\w[\w.~-]*)+/(?:manifests|blobs|referrers)/\w[\w.:+-]*)(?P<query>\?[\w.%=&+-]*)? HTTP/1\.1",
     re.ASCII,
 )
-"""The registry is in front of the path; else it is the image's, which containerd sends as `ns`."""
+"""Matches a pull. The registry is a path prefix, or else comes from containerd's `ns` parameter."""
 _PASSED: Final = ("Accept", "Accept-Encoding", "Authorization", "Range", "User-Agent")
 
 log = logs.get("deploy.registry_gateway")
 
 
 class _Refusal(Exception):
-    """Its text is a status with a reason, which containerd puts into the pod's event."""
+    """A rejected request. Its text is the HTTP status and reason, which appear in the pod's event."""
 
 
 class _NoRegistry(_Refusal):
@@ -57,11 +57,11 @@ class _Pull:
     host: str
     port: int
     head: bytes
-    """Of the request, as the registry gets it."""
+    """The request line and headers to send to the registry."""
 
 
 class RegistryGateway:
-    """Listens in the nodes of one cluster."""
+    """Serves the gateway in each node of one cluster."""
 
     def __init__(self, cluster: str, key: str, port: int = REGISTRY_GATEWAY_PORT) -> None:
         self._key, self._port = key, port
@@ -69,7 +69,7 @@ class RegistryGateway:
         self._servers: dict[str, asyncio.AbstractServer] = {}
 
     async def open(self, node: str, namespace: str) -> None:
-        """Listen in the network namespace at that path. Where that fails, the node runs without."""
+        """Listen in the network namespace at this path. A failure is only logged."""
         self.close(node)
         try:
             sock = netns.listening(namespace, LOOPBACK, self._port)
@@ -80,7 +80,7 @@ class RegistryGateway:
         self._servers[node] = await asyncio.start_server(serve, sock=sock)
 
     def close(self, node: str) -> None:
-        """Its socket would keep the node's namespace."""
+        """Close a node's socket, which would otherwise keep its namespace alive."""
         if server := self._servers.pop(node, None):
             server.close()
 
@@ -100,7 +100,7 @@ class RegistryGateway:
 
 
 def _read(head: bytes, key: str) -> _Pull:
-    """Raises _Refusal."""
+    """Authorize and parse a request. Raises _Refusal if it is not an allowed pull."""
     line, _, rest = head.partition(b"\r\n")
     try:
         headers = http.client.parse_headers(io.BytesIO(rest))
@@ -121,7 +121,7 @@ def _read(head: bytes, key: str) -> _Pull:
 
 
 async def _while_wanted(carrying: asyncio.Task[None], client: asyncio.StreamReader) -> None:
-    """A registry may be silent for long: the client decides when to give up. Raises what the task does."""
+    """Wait for the transfer, without a timeout, until the client disconnects. Raises the task's error."""
     gone = asyncio.create_task(client.read(1))
     try:
         await asyncio.wait((carrying, gone), return_when=asyncio.FIRST_COMPLETED)
@@ -132,7 +132,7 @@ async def _while_wanted(carrying: asyncio.Task[None], client: asyncio.StreamRead
 
 
 async def _carry(pull: _Pull, namespace: str, client: asyncio.StreamWriter) -> None:
-    """With TLS where the server refuses plain HTTP. Raises _Refusal, OSError."""
+    """Forward a pull, retrying with TLS if plain HTTP is rejected. Raises _Refusal or OSError."""
     for tls in (None, _unverified()):
         sock = await _dial(pull, namespace)
         try:
@@ -148,12 +148,12 @@ async def _carry(pull: _Pull, namespace: str, client: asyncio.StreamWriter) -> N
                     client.write(chunk)
                     await client.drain()
                 return
-    # What another kind of server said stays here: it would be shown in the pod's events.
+    # Do not pass on the output of another kind of server, as it would appear in the pod's events.
     raise _Refusal(f"502 What listens on {pull.host}:{pull.port} is no registry")
 
 
 async def _status(reader: asyncio.StreamReader) -> bytes:
-    """An answer up to its status code; empty where it is not HTTP."""
+    """Read a response up to its status code, or return nothing if it is not HTTP."""
     with contextlib.suppress(OSError, EOFError):
         found = await reader.readexactly(len(b"HTTP/1.1 200"))
         return found if found.startswith(b"HTTP/1.") else b""
@@ -161,14 +161,14 @@ async def _status(reader: asyncio.StreamReader) -> bytes:
 
 
 def _unverified() -> ssl.SSLContext:
-    """As Docker and containerd treat registries on loopback."""
+    """Return a TLS context without verification, as Docker and containerd use for loopback registries."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     return context
 
 
 async def _dial(pull: _Pull, namespace: str) -> socket.socket:
-    """The node comes first: a registry in the cluster may have a node port there. Raises _Refusal."""
+    """Connect on the node first, where a node port may serve the registry, then on the host. Raises _Refusal."""
     addresses = (LOOPBACK, "::1") if pull.host == "localhost" else (pull.host.strip("[]"),)
     for where in (namespace, ""):
         for address in addresses:

@@ -1,4 +1,4 @@
-"""Datagrams through the relay: each client has a socket of its own on the other side, so that answers find back."""
+"""Forwards UDP for the relay. Each client gets its own outgoing socket, so that replies can be routed back."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ from argosy.deploy.network.relay_targets import Addresses, Target
 from argosy.tasks import background
 
 IDLE_S: Final = 120.0
-"""As long as the kernel remembers a flow of UDP that both sides took part in."""
+"""The idle timeout, which matches conntrack's for a two-way UDP flow."""
 MAX_CLIENTS: Final = 1024
-"""The one that has been silent longest makes room."""
+"""The limit on clients. Beyond it, the one idle for longest is evicted."""
 MAX_EARLY: Final = 16
-"""Datagrams that wait for a client's socket; more are lost, as UDP's may be."""
+"""The limit on datagrams queued while a client's socket is opening. Further ones are dropped."""
 
 log = logs.get("deploy.relay_datagrams")
 Peer = tuple[str, int]
 
 
 class _Outer(asyncio.DatagramProtocol):
-    """What the target answers to one client."""
+    """The socket to the target for one client."""
 
     def __init__(self, relay: Datagrams, client: Peer) -> None:
         self._relay = relay
@@ -49,12 +49,12 @@ class _Outer(asyncio.DatagramProtocol):
         self._relay.answer(data, self._client)
 
     def error_received(self, exc: Exception) -> None:
-        """Nobody is there, or nobody listens: the client's next datagram goes elsewhere."""
+        """Drop the socket to an unreachable target, so that the client's next datagram tries another address."""
         self._relay.forget(self._client, failed=True)
 
 
 class Datagrams(asyncio.DatagramProtocol):
-    """One socket where clients send to."""
+    """The listening socket to which clients send."""
 
     def __init__(self, target: Target, addresses: Addresses) -> None:
         self._target = target

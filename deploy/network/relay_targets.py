@@ -1,9 +1,8 @@
-"""Where the relay leads what it carries: written as a target, looked up anew for each connection.
+"""Parses the relay's targets and resolves them for each connection.
 
-A target is `HOST:PORT`; several hosts with `|` between them are tried in turn, and `HOST:PORT/TLS_PORT` has a port of
-its own for connections that begin with TLS. `@NODE` is a node of the relay's cluster, `@` the first that answers of
-those that run: nodes come, go and crash while the relay runs. A node is tried before other hosts. An IPv6 address
-may be in brackets.
+A target is `HOST:PORT`, or `HOST:PORT/TLS_PORT` to send TLS connections to another port. Hosts separated by `|` are
+tried in turn, nodes first. `@NODE` is a node of the relay's cluster, and `@` is the first running node that responds,
+as nodes come and go while the relay runs. An IPv6 address may be in brackets.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from argosy.deploy.spec.layout import Layout, node_ip, twin
 
 CONNECT_TIMEOUT_S: Final = 5.0
 NEXT_AFTER_S: Final = 0.3
-"""Without an answer so long, the next host is tried beside the one before."""
+"""The delay after which the next host is tried in parallel."""
 ANY_NODE: Final = "@"
 
 
@@ -39,16 +38,16 @@ End = TypeVar("End", bound=Wired)
 
 @dataclass(frozen=True)
 class Target:
-    """One target as it is written."""
+    """A parsed target, whose host is not yet resolved."""
 
     host: str
     port: int
     tls_port: int = 0
-    """0: connections with TLS go to the same port."""
+    """The port for TLS connections, or 0 to use `port`."""
 
     @classmethod
     def parse(cls, text: str) -> Target:
-        """Raises ValueError."""
+        """Parse `HOST:PORT[/TLS_PORT]`. Raises ValueError if a port is not a number."""
         host, _, ports = text.rpartition(":")
         port, _, tls_port = ports.partition("/")
         return cls(host.strip("[]"), int(port), int(tls_port or 0))
@@ -58,17 +57,17 @@ class Target:
 
 
 class Addresses:
-    """Finds the addresses of targets' hosts; remembers for each which one answered last."""
+    """Resolves targets' hosts, and remembers which address last responded for each."""
 
     def __init__(self, name: str = "") -> None:
-        """`name` is that of the cluster whose nodes are asked for."""
+        """Take the name of the cluster whose nodes the targets refer to."""
         self._layout = Layout(name) if name else None
         self._config: ClusterConfig | None = None
         self._read_ns = 0
         self._answered: dict[str, str] = {}
 
     def of(self, host: str) -> list[str]:
-        """In the order in which they are to be tried. Raises ConfigError."""
+        """Return a host's addresses in the order in which to try them. Raises ConfigError."""
         parts, last = host.split("|"), self._answered.get(host)
         nodes = [address for part in parts if part.startswith(ANY_NODE) for address in self._nodes(part[1:])]
         others = [part for part in parts if not part.startswith(ANY_NODE)]
@@ -78,7 +77,7 @@ class Addresses:
         self._answered[host] = address
 
     def failed(self, host: str, address: str) -> None:
-        """The next one comes first from now on."""
+        """Prefer the next address from now on."""
         found = self.of(host)
         if len(found) > 1 and address in found:
             self._answered[host] = found[(found.index(address) + 1) % len(found)]
@@ -88,7 +87,7 @@ class Addresses:
         if config is None:
             return []
         nodes = [item for item in config.nodes if item.is_wanted and name in ("", item.name)]
-        # A Service or a pod's host port may be of either family alone.
+        # A Service or a host port may use only one of the IP families.
         return [
             twin(node_ip(item.number, config.lan, config.segments), family)
             for item in nodes
@@ -96,7 +95,7 @@ class Addresses:
         ]
 
     def _current(self) -> ClusterConfig | None:
-        """The cluster's configuration, read anew when it has changed. Raises ConfigError."""
+        """Return the cluster's configuration, reloading it if the file has changed. Raises ConfigError."""
         if self._layout is None:
             return None
         try:
@@ -109,7 +108,7 @@ class Addresses:
 
 
 async def connect(addresses: Addresses, host: str, port: int, end: Callable[[], End]) -> End:
-    """A connection to the first address of `host` that answers. Raises OSError, TimeoutError."""
+    """Connect to the first address of `host` that responds. Raises OSError or TimeoutError."""
     loop = asyncio.get_running_loop()
 
     async def dial(address: str) -> End:
@@ -142,6 +141,6 @@ async def connect(addresses: Addresses, host: str, port: int, end: Callable[[], 
 
 
 def _hang_up(task: asyncio.Task[End]) -> None:
-    """Two may answer at the same time."""
+    """Abort a connection that lost the race but still succeeded."""
     if not task.cancelled() and task.exception() is None and (transport := task.result().transport) is not None:
         transport.abort()

@@ -1,10 +1,8 @@
-"""Routes from the control plane to every node's pods, kept from the Node objects: `spec.podCIDRs` by the node's own
-address.
+"""Maintains the routes from the control plane to pods: each Node's `spec.podCIDRs` via its address.
 
-Runs in the supervisor. Nodes set routes to each other by themselves; these are for the control plane and the uplink:
-on a LAN in its namespace, which is their default route, otherwise in the machine's own network, where those to other
-segments lead through the tunnel. Other network plug-ins give pods what addresses they like, so there each pod has a
-route of its own.
+It runs in the supervisor. Nodes route to each other themselves, so these routes serve only the control plane and the
+uplink. They are in the LAN's namespace, or else on the host, where other subnets are reached through the tunnel.
+Third-party CNIs assign arbitrary addresses, so with those each pod gets its own route.
 """
 
 from __future__ import annotations
@@ -39,11 +37,11 @@ SOCKET_POLL_S: Final = 0.1
 log = logs.get("deploy.routes")
 
 Objects = dict[str, JsonObject | None]
-"""By key; None: it is gone."""
+"""Objects by key, where None means deleted."""
 
 
 def routes_of(node: JsonObject) -> dict[str, str]:
-    """Pod CIDR → the node's address of the same family."""
+    """Map each of a node's pod CIDRs to its address in the same IP family."""
     addresses = node.get("status", {}).get("addresses") or []
     ips = [item["address"] for item in addresses if item["type"] == "InternalIP"]
     cidrs = node.get("spec", {}).get("podCIDRs") or []
@@ -51,8 +49,10 @@ def routes_of(node: JsonObject) -> dict[str, str]:
 
 
 def routes_to_pod(pod: JsonObject, config: ClusterConfig) -> dict[str, str]:
-    """Each address of a pod that runs → its node's. A node says both, so it gets no route to what is not a pod's: on
-    a LAN nothing of the LAN, on a machine nothing outside of the pods' range."""
+    """Map each address of a running pod to its node's address.
+
+    The node reports both, so it is not trusted with addresses inside the LAN or, on a host, outside the pod CIDR.
+    """
     status = meta.status(pod)
     if meta.spec(pod).get("hostNetwork") or status.get("phase") in ("Succeeded", "Failed"):
         return {}
@@ -66,17 +66,17 @@ def routes_to_pod(pod: JsonObject, config: ClusterConfig) -> dict[str, str]:
 
 
 class RouteTable:
-    """The routes that objects ask for. One may ask for what another had, before that is gone."""
+    """The routes derived from objects. An object may take over a route before its previous owner is deleted."""
 
     def __init__(self, network: Network, routes_of: Callable[[JsonObject], dict[str, str]]) -> None:
         self._network = network
         self._routes_of = routes_of
         self._asked: dict[str, dict[str, str]] = {}
         self._owners: dict[str, str] = {}
-        """Of each route that is set."""
+        """The key of the object that owns each installed route."""
 
     async def apply(self, objects: Objects) -> None:
-        """Objects that are as before cost nothing."""
+        """Update the routes for these objects, doing nothing for unchanged ones."""
         asked = {key: self._routes_of(obj) if obj else {} for key, obj in objects.items()}
         changed = {key: routes for key, routes in asked.items() if routes != self._asked.get(key, {})}
         if not changed:
@@ -101,7 +101,7 @@ class RouteTable:
 
 
 class Routes:
-    """Keeps a network's routes as long as it runs."""
+    """Keeps a network's pod routes up to date while `run` runs."""
 
     def __init__(self, layout: Layout, network: Network, config: ClusterConfig) -> None:
         self._layout = layout
@@ -114,11 +114,11 @@ class Routes:
             self._tunnel = ControlPlaneRoutes(config.addresses, always_tunnel=config.cni == "vxlan")
         self._names: set[str] = set()
         self._own_nodes: set[str] = set()
-        """On this machine: then their plug-in has ways to all pods."""
+        """The nodes on this machine. If there are any, their CNI already routes to all pods."""
         self._listed = asyncio.Event()
 
     async def run(self) -> None:
-        """Until cancelled. On a machine, it also keeps the control plane's firewall rules in place."""
+        """Maintain the routes until cancelled. On the host's network, also maintain the firewall rules."""
         if self._config.is_on_lan:
             await self._keep_routes()
             return
@@ -152,11 +152,11 @@ class Routes:
             await client.close()
 
     def _has_api(self) -> bool:
-        """The client, 20 MB of memory, is not loaded before there is somebody to talk to."""
+        """Return whether an API socket exists. Until then, the client (20 MB) is not imported."""
         return any(os.path.exists(path) for path in self._sockets)
 
     async def follow(self, client: Client) -> None:
-        """The nodes, until the watch ends."""
+        """Apply changes to Nodes until the watch ends."""
         await _follow(client.nodes, REAL_NODES, {*self._names}, self._on_nodes)
 
     async def follow_pods(self, client: Client) -> None:
@@ -180,7 +180,7 @@ class Routes:
 async def _follow(
     resource: Resource, labels: str, known: set[str], apply: Callable[[Objects], Coroutine[None, None, None]]
 ) -> None:
-    """List, then watch until the watch ends. `known` are the keys of before."""
+    """List, then watch until the watch ends. Keys in `known` that are no longer listed count as deleted."""
     listed = await resource.list(labels=labels)
     await apply({**dict.fromkeys(known), **{meta.key(item): item for item in listed.items}})
     version = listed.resource_version

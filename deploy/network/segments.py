@@ -1,8 +1,8 @@
-"""Several segments on one machine's LAN (`argosy up --segments`): subnets with the LAN's router between them.
+"""Splits a LAN into subnets with the LAN's router between them (`argosy up --segments`).
 
-The first is the LAN as ever, with store and control plane. Nodes of the others have a /24 and a default route. They
-hang on the same bridge, so faults of links and load balancers' addresses work as without. The router leads the
-control plane and the uplink to pods, but no node or pod: those need a tunnel, as behind any router.
+The first segment is the ordinary LAN, with etcd and the control plane. Nodes in the others get a /24 and a default
+route. All share one bridge, so link faults and load balancer addresses still work. The router forwards to pods for
+the control plane and the uplink, but nodes and pods need a tunnel, as behind any router.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ table {ip} argosy-segments {{
 
 
 def _ranges(lan: str, family: str) -> list[str]:
-    """Of the nodes of each segment that there can be."""
+    """Return the node CIDR of every possible segment."""
     firsts = (node_ip(number, lan, MAX_SEGMENTS) for number in range(1, MAX_SEGMENTS + 1))
     return [_range_of(address, family) for address in firsts]
 
@@ -40,7 +40,7 @@ def _range_of(address: str, family: str) -> str:
 
 
 def confine(namespace: str, address: str, lan: str, *, ipv6: bool) -> None:
-    """Have a member that was just plugged in reach other segments by the router. Raises CommandError."""
+    """Make a newly attached member reach other segments through the router. Raises CommandError."""
     is_further = _range_of(address, IPV4) in _ranges(lan, IPV4)[1:]
     commands = ["addr flush dev eth0 scope global"] if is_further else []
     for family in (IPV4, IPV6) if ipv6 else (IPV4,):
@@ -54,8 +54,8 @@ def confine(namespace: str, address: str, lan: str, *, ipv6: bool) -> None:
 
 
 def part(path: str, lan: str, bridge: str, *, ipv6: bool) -> None:
-    """Give the router, in the network namespace at `path`, its rules. Raises CommandError."""
-    # Else br_netfilter, where it is loaded, shows the rules what neighbours send each other, too.
+    """Install the router's rules in the network namespace at `path`. Raises CommandError."""
+    # Otherwise br_netfilter, if loaded, would apply the rules to traffic within a segment too.
     netns.set_sysctls(path, {"bridge/bridge-nf-call-iptables": "0", "bridge/bridge-nf-call-ip6tables": "0"})
     rules = _RULES.format(ip="ip", bridge=bridge, lan=lan, nodes=", ".join(_ranges(lan, IPV4)))
     if ipv6:
@@ -64,7 +64,7 @@ def part(path: str, lan: str, bridge: str, *, ipv6: bool) -> None:
 
 
 def check_tunnel() -> None:
-    """Changes nothing, as it tries in a network of its own. Raises CommandError."""
+    """Try to create a VXLAN device in a temporary namespace. Raises CommandError if that fails."""
     try:
         netns.tool(["unshare", "--net", "--", "ip", "link", "add", "type", "vxlan", "id", "1", "dstport", str(PORT)])
     except netns.CommandError as error:

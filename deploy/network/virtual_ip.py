@@ -1,8 +1,7 @@
-"""The virtual IP of several control planes on this machine: a further address of the device that has its own.
+"""Adds and removes the control planes' virtual IP on the device that has this machine's address.
 
-It is added with that address's prefix, which makes it a secondary one: the kernel never sends from it unasked, so
-nothing that this machine dials breaks when it goes. IPv6 has no secondary addresses; a deprecated one is passed over
-in the same way.
+It uses that address's prefix, which makes it secondary: the kernel never picks it as a source, so no outgoing
+connection breaks when it moves. IPv6 has no secondary addresses, so there it is marked deprecated instead.
 """
 
 from __future__ import annotations
@@ -17,12 +16,12 @@ from argosy.deploy.network.machine_network import NoAddress
 from argosy.wire import floating
 
 LEASE: Final = "argosy-virtual-ip"
-"""In kube-system; its holder is the address of the machine that has it."""
+"""The Lease in kube-system whose holder is the address of the machine with the virtual IP."""
 
 
 class VirtualIp:
     def __init__(self, address: str, own: str) -> None:
-        """`own` is this machine's address. Raises NoAddress where the two are not of one segment, CommandError."""
+        """Take this machine's address as `own`. Raises NoAddress unless both share a subnet, or CommandError."""
         found = _interfaces()
         if own not in found:
             raise NoAddress(f"this machine does not have the address {own}")
@@ -35,23 +34,23 @@ class VirtualIp:
             raise NoAddress(f"the virtual IP {address} is not of this machine's segment, {network}")
 
     def is_taken(self) -> bool:
-        """Whether any machine has it, this one included. Raises OSError."""
+        """Return whether any machine, including this one, has the address. Raises OSError."""
         return self._is_here or floating.is_taken(self._device, self._address)
 
     def hold(self, life_s: int) -> None:
-        """Take or keep it for so long, and say so: a neighbour may have missed it before. Raises CommandError."""
+        """Hold the address for `life_s`, and announce it again in case a neighbour missed it. Raises CommandError."""
         preferred = "0 nodad noprefixroute" if ":" in self._address else life_s
         netns.batch([f"addr replace {self._named} valid_lft {life_s} preferred_lft {preferred}"])
         floating.announce(self._device, [self._address])
 
     def drop(self) -> None:
-        """Raises CommandError."""
+        """Remove the address if this machine has it. Raises CommandError."""
         if self._address in _interfaces():
             netns.batch([f"addr del {self._named}"])
 
 
 def _interfaces() -> dict[str, tuple[str, ipaddress.IPv4Network | ipaddress.IPv6Network]]:
-    """Device and segment of each address of this machine."""
+    """Return the device and subnet of each of this machine's addresses."""
     return {
         item["local"]: (link["ifname"], ipaddress.ip_network((item["local"], item["prefixlen"]), strict=False))
         for link in json.loads(netns.tool(["ip", "-json", "addr", "show"]))
