@@ -41,7 +41,7 @@ ENVIRONMENT: Final = {
 
 def main() -> int:
     sys.argv[1:1] = from_environment(os.environ)
-    config = flags.parse(Config, "etcd", "One member of Argosy's store: etcd v3 over Raft.")
+    config = flags.parse(Config, "etcd", "Run one member of Argosy's etcd: the etcd v3 API over Raft.")
     logs.setup(config.log_level, config.log_file)
     host = real_host()
     if config.record_disk:

@@ -31,54 +31,57 @@ class Config:
     listen_peer: str = option("", help="host:port for the other members; needed with more than one")
     initial_cluster: tuple[str, ...] = option((), help="all members: name=host:port of their peer ports")
     initial_cluster_state: str = option(
-        "new", help="existing: a cluster that runs has added this member; its folder is empty, or it was there before"
+        "new",
+        help="new, or existing to join a running cluster that has added this member; the data "
+        "directory is then empty or already this member's",
     )
-    cluster_token: str = option("argosy", help="clusters with different tokens never mix")
+    cluster_token: str = option("argosy", help="token that keeps members of different clusters apart")
     advertise_client: str = option("", help="where clients reach this member (default: --listen-client)")
     ca: str = option(
         "",
-        help="PEM file of the authority whose certificates clients and peers must show; one member can do without",
+        help="PEM file of the CA that verifies clients and peers; optional for a single member",
         needs=("certificate",),
     )
-    certificate: str = option(
-        "", help="PEM file of this member's certificate, for serving and dialling", needs=("key",)
-    )
-    key: str = option("", help="PEM file of its key", needs=("certificate",))
+    certificate: str = option("", help="PEM file of this member's server and client certificate", needs=("key",))
+    key: str = option("", help="PEM file of the key for --certificate", needs=("certificate",))
     initial_snapshot: str = option(
         "",
-        help="file of `etcdctl snapshot save`, of this store or of etcd, that a new data directory begins with; "
-        "every member of a new store gets the same",
+        help="file from `etcdctl snapshot save` (Argosy's or upstream etcd's) to restore into a new "
+        "data directory; use the same file for every member",
     )
     bump_revision: int = option(
         0,
-        help="how many revisions after the file's last the store goes on; all up to there count as compacted",
+        help="amount to add to the restored revision; everything up to the new revision counts as compacted",
         needs=("initial_snapshot",),
     )
     skip_hash_check: bool = option(
         False,
-        help="take a file without the hash that etcdctl appends, such as member/snap/db of a stopped etcd",
+        help="accept a snapshot without the hash that etcdctl appends, such as member/snap/db of a stopped etcd",
         needs=("initial_snapshot",),
     )
     quota_bytes: int = option(
-        Limits.quota_bytes, help="size of all versions held above which writes are refused (NOSPACE)"
+        Limits.quota_bytes, help="total size of all stored versions above which writes are rejected (NOSPACE)"
     )
-    max_request_bytes: int = option(Limits.request_bytes, help="size of the largest request, at most 10 MiB")
-    max_txn_ops: int = option(Limits.txn_ops, help="operations that one transaction may have")
-    snapshot_bytes: int = option(16 << 20, help="log bytes after which a snapshot is taken, or the state's size")
-    retain_bytes: int = option(4 << 20, help="log bytes kept before a snapshot for members that are a little behind")
+    max_request_bytes: int = option(Limits.request_bytes, help="maximum request size, up to 10 MiB")
+    max_txn_ops: int = option(Limits.txn_ops, help="maximum operations in one transaction")
+    snapshot_bytes: int = option(
+        16 << 20, help="log bytes that trigger a snapshot; the state's size applies if it is larger"
+    )
+    retain_bytes: int = option(4 << 20, help="log bytes to keep from before a snapshot, for slightly lagging members")
     recent_bytes: int = option(
-        16 << 20, help="size of the newest changes kept ready in memory, and twice that of the newest log entries"
+        16 << 20, help="bytes of recent changes cached in memory; the cache of recent log entries is half this size"
     )
     segment_bytes: int = option(8 << 20, help="size of a log segment")
     heartbeat_interval_s: float = option(
-        0.1, help="period of the leader's heartbeats; 6 to 13 missed ones begin an election; the same on all members"
+        0.1,
+        help="seconds between leader heartbeats; 6 to 13 misses start an election; same on all members",
     )
-    progress_notify_s: float = option(600.0, help="period of progress notifications to watches that ask for them")
-    record_disk: str = option(
-        "", help="for crash tests: directory in which to keep a copy of just what was synced to disk"
+    progress_notify_s: float = option(
+        600.0, help="seconds between progress notifications for watches that request them"
     )
+    record_disk: str = option("", help="for crash tests: directory that keeps a copy of only the data synced to disk")
     log_level: str = option("info", help="debug, info, warning or error")
-    log_file: str = option("", help="log file; stderr without")
+    log_file: str = option("", help="write the log to this file instead of stderr")
 
     def addresses(self) -> dict[str, str]:
         """Return the peer addresses by member name. Raises ValueError if flags are malformed or contradictory."""

@@ -205,7 +205,7 @@ async def _serve(server: KubeletServer, certificates: NodeCertificates | None) -
 
 
 if __name__ == "__main__":
-    settings = parse(Config, "node_agent", "The node agent: runs the pods that are bound to its node.")
+    settings = parse(Config, "node_agent", "Run the kubelet, which runs the pods bound to its node.")
     be_known_as("kubelet")  # Node scripts find its namespaces with `pidof kubelet`.
     logs.setup(settings.log_level, settings.log_file)
     try:

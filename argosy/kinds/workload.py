@@ -137,13 +137,13 @@ TEMPLATE_COLUMNS = (
         "Images",
         lambda obj: columns.images(columns.at(obj, "spec", "template", "spec")),
         priority=1,
-        description="Their images.",
+        description="Images of the containers.",
     ),
     columns.computed(
         "Selector",
         lambda obj: columns.label_selector(columns.at(obj, "spec", "selector")),
         priority=1,
-        description="Labels of its pods.",
+        description="Label selector for the pods.",
     ),
 )
 

@@ -49,7 +49,7 @@ async def _once_ready(server: ApiServer, beside: Beside) -> None:
 
 
 def main() -> None:
-    config = configuration.parse(Config, "apiserver", "Serves the Kubernetes API from an etcd store.")
+    config = configuration.parse(Config, "apiserver", "Serve the Kubernetes API, backed by etcd.")
     logs.setup(config.log_level, config.log_file)
     serve(config)
 

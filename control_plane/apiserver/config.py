@@ -9,68 +9,88 @@ from argosy.daemon.flags import option
 
 @dataclass(frozen=True)
 class Config:
-    etcd_servers: tuple[str, ...] = option(help="store endpoints, host:port or URLs")
-    etcd_ca: str = option("", "PEM file; with it the store is reached over TLS")
-    etcd_certificate: str = option("", "client certificate for the store", needs=("etcd_ca", "etcd_key"))
-    etcd_key: str = option("", "its key", needs=("etcd_ca", "etcd_certificate"))
-    etcd_members_file: str = option("", "where the store's endpoints are kept once they changed, for the next start")
-    etcd_follow_members: bool = option(True, "also use the store's other members, as they come and go")
-    listen: tuple[str, ...] = option((), "REST: host:port,…; floating:host:port for an address that comes and goes")
-    listen_fds: tuple[str, ...] = option((), "REST: numbers of listening sockets that were handed over")
-    listen_grpc: tuple[str, ...] = option((), "gRPC: host:port, floating:host:port or unix:PATH,…")
-    advertise_address: str = option("", "IP under which the cluster reaches this server")
+    etcd_servers: tuple[str, ...] = option(help="etcd endpoints, as host:port or URLs")
+    etcd_ca: str = option("", "PEM file of etcd's CA; enables TLS to etcd")
+    etcd_certificate: str = option("", "client certificate for etcd", needs=("etcd_ca", "etcd_key"))
+    etcd_key: str = option("", "private key for --etcd-certificate", needs=("etcd_ca", "etcd_certificate"))
+    etcd_members_file: str = option("", "file that saves changed etcd endpoints for the next start")
+    etcd_follow_members: bool = option(True, "discover and use the other etcd members as membership changes")
+    listen: tuple[str, ...] = option(
+        (), "REST addresses: host:port,…; use floating:host:port for an IP that is not always on this host"
+    )
+    listen_fds: tuple[str, ...] = option((), "inherited file descriptors of listening sockets for REST")
+    listen_grpc: tuple[str, ...] = option((), "gRPC addresses: host:port, floating:host:port or unix:PATH,…")
+    advertise_address: str = option("", "IP address at which the cluster reaches this server")
     advertise_port: int = option(6443, "REST port of the advertised address")
-    ca: str = option("", "authority of this server's own certificate and of the components'", needs=("certificate",))
+    ca: str = option(
+        "", "CA of this server's certificate and of the components' certificates", needs=("certificate",)
+    )
     certificate: str = option("", "serving certificate", needs=("key",))
-    key: str = option("", "its key", needs=("certificate",))
-    client_ca: str = option(
-        "", "authority of client certificates; the same as --ca when empty", needs=("certificate",)
+    key: str = option("", "private key for --certificate", needs=("certificate",))
+    client_ca: str = option("", "CA that verifies client certificates (default: --ca)", needs=("certificate",))
+    kubelet_certificate: str = option(
+        "", "client certificate for connections to kubelets", needs=("ca", "kubelet_key")
     )
-    kubelet_certificate: str = option("", "client certificate towards node agents", needs=("ca", "kubelet_key"))
-    kubelet_key: str = option("", "its key", needs=("ca", "kubelet_certificate"))
+    kubelet_key: str = option("", "private key for --kubelet-certificate", needs=("ca", "kubelet_certificate"))
     proxy_client_certificate: str = option(
-        "", "client certificate towards aggregated API servers", needs=("proxy_client_key",)
+        "", "client certificate for connections to aggregated API servers", needs=("proxy_client_key",)
     )
-    proxy_client_key: str = option("", "its key", needs=("proxy_client_certificate",))
-    requestheader_client_ca: str = option("", "authority of that certificate, published for aggregated API servers")
-    apiservice_resync_s: float = option(30.0, "how often aggregated API servers are checked")
+    proxy_client_key: str = option(
+        "", "private key for --proxy-client-certificate", needs=("proxy_client_certificate",)
+    )
+    requestheader_client_ca: str = option(
+        "", "CA of the proxy client certificate, published for aggregated API servers"
+    )
+    apiservice_resync_s: float = option(30.0, "seconds between availability checks of aggregated API servers")
     service_account_key: str = option("", "private key (PEM, RSA or P-256) that signs service account tokens")
-    service_account_issuer: str = option("https://kubernetes.default.svc.cluster.local", "issuer of the tokens")
-    api_audiences: tuple[str, ...] = option((), "audiences that tokens may be for; the issuer when empty")
-    token_auth_file: str = option("", 'file of further bearer tokens: token,user,uid,"group1,group2"')
-    authorization_mode: tuple[str, ...] = option(("Node", "RBAC"), "Node, RBAC, AlwaysAllow, AlwaysDeny")
-    anonymous_auth: bool = option(True, "answer callers who show nothing; with AlwaysAllow none are")
-    enable_admission_plugins: tuple[str, ...] = option(
-        (), "further admission plug-ins, such as OwnerReferencesPermissionEnforcement"
+    service_account_issuer: str = option(
+        "https://kubernetes.default.svc.cluster.local", "issuer of service account tokens"
     )
-    disable_admission_plugins: tuple[str, ...] = option((), "admission plug-ins that do not run")
-    service_cidr: tuple[str, ...] = option(("10.96.0.0/16",), "addresses of Services, one range per IP family")
-    node_port_range: str = option("30000-32767", "node ports of Services")
-    encryption_provider_config: str = option("", "file with an EncryptionConfiguration: what is sealed in the store")
-    encryption_provider_config_automatic_reload: bool = option(False, "follow changes of that file")
+    api_audiences: tuple[str, ...] = option((), "accepted token audiences (default: the issuer)")
+    token_auth_file: str = option("", 'file of static bearer tokens: token,user,uid,"group1,group2"')
+    authorization_mode: tuple[str, ...] = option(("Node", "RBAC"), "Node, RBAC, AlwaysAllow, AlwaysDeny")
+    anonymous_auth: bool = option(True, "allow anonymous requests; always off with AlwaysAllow")
+    enable_admission_plugins: tuple[str, ...] = option(
+        (), "additional admission plugins, such as OwnerReferencesPermissionEnforcement"
+    )
+    disable_admission_plugins: tuple[str, ...] = option((), "admission plugins to disable")
+    service_cidr: tuple[str, ...] = option(("10.96.0.0/16",), "Service CIDRs, one per IP family")
+    node_port_range: str = option("30000-32767", "port range for NodePort Services")
+    encryption_provider_config: str = option(
+        "", "EncryptionConfiguration file that selects what is encrypted in etcd"
+    )
+    encryption_provider_config_automatic_reload: bool = option(
+        False, "reload the encryption configuration when the file changes"
+    )
     default_not_ready_toleration_seconds: int = option(300, "how long pods stay on nodes that are not ready")
     default_unreachable_toleration_seconds: int = option(300, "how long pods stay on unreachable nodes")
     local_path_storage: bool = option(
-        True, "make the default StorageClass local-path when there is none of that name: volumes on the nodes' disks"
+        True, "create the default StorageClass local-path (volumes on the nodes' disks) if it does not exist"
     )
-    audit_policy_file: str = option("", "file with an audit.k8s.io/v1 Policy: which requests are written down")
-    audit_log_path: str = option("", "where to: a file, or - for standard output")
-    audit_log_format: str = option("json", "json")
-    audit_log_maxage: int = option(366, "days that old audit logs are kept; 0: however old")
-    audit_log_maxbackup: int = option(100, "how many old audit logs are kept; 0: all")
-    audit_log_maxsize: int = option(100, "megabytes after which a new audit log is begun; 0: never")
-    recording_part: str = option("", "FOLDER/NAME: where this server writes while that folder's recording is on")
-    event_ttl_s: float = option(3600.0, "how long Events are kept")
+    audit_policy_file: str = option("", "audit.k8s.io/v1 Policy file that selects the requests to log")
+    audit_log_path: str = option("", "audit log file, or - for standard output")
+    audit_log_format: str = option("audit log format; only json is supported", "json")
+    audit_log_maxage: int = option(366, "days to keep old audit logs; 0: no limit")
+    audit_log_maxbackup: int = option(100, "number of old audit logs to keep; 0: all")
+    audit_log_maxsize: int = option(100, "size in megabytes at which the audit log is rotated; 0: never")
+    recording_part: str = option(
+        "", "DIRECTORY/NAME that this server writes to while the recording in DIRECTORY is on"
+    )
+    event_ttl_s: float = option(3600.0, "seconds to keep Events")
     max_requests_inflight: int = option(
-        400, "requests being answered at once, with the next one; priority levels share them"
+        400, "added to --max-mutating-requests-inflight to give the concurrency limit that priority levels share"
     )
-    max_mutating_requests_inflight: int = option(200, "and so many more")
-    compaction_interval_s: float = option(300.0, "how often history is dropped; 0: never")
+    max_mutating_requests_inflight: int = option(
+        200, "added to --max-requests-inflight to give the concurrency limit"
+    )
+    compaction_interval_s: float = option(300.0, "seconds between etcd compactions; 0: never")
     endpoint_lease_s: float = option(
-        15.0, "an advertised address is dropped this long after its server's last sign; 0: others keep the endpoints"
+        15.0,
+        "seconds until an advertised address expires unless its server renews it; 0: do not "
+        "manage the kubernetes Service's endpoints",
     )
     log_level: str = option("info", "debug, info, warning or error")
-    log_file: str = option("", "file instead of stderr")
+    log_file: str = option("", "write the log to this file instead of stderr")
 
     @property
     def audiences(self) -> tuple[str, ...]:

@@ -13,56 +13,61 @@ class Config(Settings):
     """All flags of the autoscaler process. The node autoscaler's flags are inherited from `Settings`."""
 
     api_servers: tuple[str, ...] = option(help="API servers' gRPC addresses, host:port,…")
-    ca: str = option("", "PEM file of the cluster's certificate authority")
+    ca: str = option("", "PEM file of the cluster CA")
     certificate: str = option("", "PEM file of this process's client certificate", needs=("ca", "key"))
-    key: str = option("", "PEM file of its key", needs=("ca", "certificate"))
+    key: str = option("", "PEM file of the key for --certificate", needs=("ca", "certificate"))
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "write the log here instead of to stderr")
-    identity: str = option("", "name in the leader's lease; empty: host name and a random id")
+    identity: str = option("", "identity for leader election (default: host name and a random ID)")
 
-    leader_elect_lease_duration: float = option(15.0, "seconds after which another one takes over")
+    leader_elect_lease_duration: float = option(
+        15.0, "seconds without a lease renewal before another replica takes over"
+    )
     leader_elect_renew_deadline: float = option(10.0, "seconds without renewal after which the leader stops")
-    leader_elect_retry_period: float = option(2.0, "seconds between attempts")
+    leader_elect_retry_period: float = option(2.0, "seconds between attempts to acquire or renew the lease")
 
     concurrent_horizontal_pod_autoscaler_syncs: int = option(
-        100, "autoscalers worked on at once; upstream's 5 would wait for those whose metrics hang"
+        100, "HPAs synced concurrently; higher than upstream's 5 so that hanging metrics do not block other HPAs"
     )
-    horizontal_pod_autoscaler_sync_period: float = option(
-        15.0, "seconds between two looks at an autoscaler's metrics"
-    )
+    horizontal_pod_autoscaler_sync_period: float = option(15.0, "seconds between syncs of each HPA")
     horizontal_pod_autoscaler_downscale_stabilization: float = option(
-        300.0, "seconds for which the highest recommendation holds, where an autoscaler says nothing else"
+        300.0, "default scale-down stabilization window, in seconds"
     )
-    horizontal_pod_autoscaler_tolerance: float = option(0.1, "change of the metrics' ratio that is let pass")
+    horizontal_pod_autoscaler_tolerance: float = option(
+        0.1, "minimum deviation of the metric ratio from 1.0 that triggers scaling"
+    )
     horizontal_pod_autoscaler_cpu_initialization_period: float = option(
-        300.0, "seconds after a pod's start in which its CPU counts only while it is ready"
+        300.0, "seconds after a pod starts during which its CPU usage counts only while it is ready"
     )
     horizontal_pod_autoscaler_initial_readiness_delay: float = option(
-        30.0, "seconds after a pod's start in which a change of readiness is its first"
+        30.0, "seconds after a pod starts during which a readiness change counts as initial readiness"
     )
-    metrics_max_age: float = option(300.0, "seconds after which a measurement is too old to act on")
+    metrics_max_age: float = option(300.0, "maximum age of a usable metric sample, in seconds")
 
-    vertical_pod_autoscaling: bool = option(False, "serve VerticalPodAutoscalers, which are custom resources")
+    vertical_pod_autoscaling: bool = option(False, "enable the controller for VerticalPodAutoscaler custom resources")
     webhook_listen: str = option(
         "",
-        "IP:PORT at which new pods are given what VerticalPodAutoscalers recommend",
+        "IP:PORT of the admission webhook that applies VPA recommendations to new pods",
         needs=("webhook_certificate", "webhook_key", "ca"),
     )
-    webhook_certificate: str = option("", "PEM file of the certificate for it", needs=("webhook_key",))
-    webhook_key: str = option("", "PEM file of its key", needs=("webhook_certificate",))
-    recommender_interval: float = option(60.0, "seconds between two looks at what pods use")
-    updater_interval: float = option(60.0, "seconds between two looks for pods that should be made anew")
-    vpa_min_replicas: int = option(2, "workloads of fewer pods are not evicted from")
-    vpa_eviction_tolerance: float = option(0.5, "share of a workload's pods that may be away for it at once")
+    webhook_certificate: str = option("", "PEM file of the webhook's serving certificate", needs=("webhook_key",))
+    webhook_key: str = option("", "PEM file of the key for --webhook-certificate", needs=("webhook_certificate",))
+    recommender_interval: float = option(60.0, "seconds between samples of pod resource usage")
+    updater_interval: float = option(60.0, "seconds between checks for pods that need updated resources")
+    vpa_min_replicas: int = option(2, "minimum replicas that a workload needs before the VPA evicts its pods")
+    vpa_eviction_tolerance: float = option(0.5, "fraction of a workload's pods that the VPA may disrupt at once")
     in_place_skip_disruption_budget: bool = option(
-        False, "resize pods in place, however many at once and of however small a workload, when none starts anew"
+        False,
+        "ignore the VPA's eviction tolerance and minimum replicas for in-place resizes that restart no container",
     )
 
-    event_driven_scaling: bool = option(False, "serve ScaledObjects, which are custom resources")
-    keda_scaling: bool = option(False, "serve KEDA's kinds (keda.sh), unless its own operator is at work")
-    filepath_auth_root_path: str = option("", "folder of the files that ClusterTriggerAuthentications may name")
+    event_driven_scaling: bool = option(False, "enable the controller for ScaledObject custom resources")
+    keda_scaling: bool = option(False, "reconcile KEDA resources (keda.sh), unless KEDA's own operator is running")
+    filepath_auth_root_path: str = option(
+        "", "directory of the files that ClusterTriggerAuthentications may reference"
+    )
     concurrent_scaled_object_syncs: int = option(
-        100, "scaled objects worked on at once: those whose triggers hang are not to keep the others waiting"
+        100, "ScaledObjects synced concurrently; high so that hanging triggers do not block the others"
     )
 
     def validate(self) -> None:

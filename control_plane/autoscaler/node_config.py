@@ -59,96 +59,130 @@ def _estimator(text: str) -> str:
 @dataclass(frozen=True, kw_only=True)
 class Settings:
     node_provider: str = option(
-        "", "where nodes come from: unix:PATH of an argosy.v1.NodeGroups; empty: nodes are not scaled"
+        "", "unix:PATH of an argosy.v1.NodeGroups service that provides nodes; empty: no node autoscaling"
     )
-    cloud_provider: str = option("", "the cloud that nodes come from instead, by upstream's name for it")
-    cloud_config: str = option("", "the file that configures it", needs=("cloud_provider",))
+    cloud_provider: str = option("", "cloud provider to use instead of --node-provider, named as upstream")
+    cloud_config: str = option("", "configuration file of the cloud provider", needs=("cloud_provider",))
     nodes: tuple[str, ...] = option(
-        (), "MIN:MAX:NAME, a group of that cloud; repeatable", needs=("cloud_provider",), repeated=True
+        (),
+        "a node group of the cloud provider, as MIN:MAX:NAME; repeatable",
+        needs=("cloud_provider",),
+        repeated=True,
     )
     node_group_auto_discovery: tuple[str, ...] = option(
-        (), "how to find its groups, such as asg:tag=KEY,KEY; repeatable", needs=("cloud_provider",), repeated=True
+        (),
+        "how to discover node groups, such as asg:tag=KEY,KEY; repeatable",
+        needs=("cloud_provider",),
+        repeated=True,
     )
     serve_externalgrpc: bool = option(
         False,
-        "leave the scaling of nodes to upstream's cluster autoscaler, and serve it the groups",
+        "serve the node groups to upstream's cluster autoscaler (externalgrpc) and let it scale nodes",
         needs=("externalgrpc_listen", "externalgrpc_ca", "externalgrpc_certificate", "externalgrpc_key"),
     )
-    externalgrpc_listen: str = option("", "IP:PORT at which they are served")
-    externalgrpc_ca: str = option("", "PEM file of the authority whose certificates may start and remove nodes there")
+    externalgrpc_listen: str = option("", "IP:PORT of the externalgrpc server")
+    externalgrpc_ca: str = option("", "PEM file of the CA for externalgrpc clients, which may add and remove nodes")
     externalgrpc_certificate: str = option(
-        "", "PEM file of the certificate that is shown there", needs=("externalgrpc_key",)
+        "", "PEM file of the externalgrpc serving certificate", needs=("externalgrpc_key",)
     )
-    externalgrpc_key: str = option("", "PEM file of its key", needs=("externalgrpc_certificate",))
+    externalgrpc_key: str = option(
+        "", "PEM file of the key for --externalgrpc-certificate", needs=("externalgrpc_certificate",)
+    )
 
-    scan_interval: float = _time(10.0, "seconds between two looks at pods that fit nowhere and nodes not needed")
-    new_pod_scale_up_delay: float = _time(0.0, "seconds for which a new pod does not bring a node")
-    expendable_pods_priority_cutoff: int = option(-10, "pods of lower priority neither bring nor keep a node")
-    allowed_scheduler_names: tuple[str, ...] = option((), "only pods of these schedulers bring nodes; empty: all")
+    scan_interval: float = _time(10.0, "seconds between scans for unschedulable pods and unneeded nodes")
+    new_pod_scale_up_delay: float = _time(0.0, "seconds before a new pod can trigger scale-up")
+    expendable_pods_priority_cutoff: int = option(
+        -10, "pods below this priority neither trigger scale-up nor block scale-down"
+    )
+    allowed_scheduler_names: tuple[str, ...] = option(
+        (), "only pods of these schedulers trigger scale-up; empty: all"
+    )
     expander: tuple[str, ...] = option(
-        ("least-waste",), f"which group grows: one or several of {', '.join(EXPANDERS)}", read=_expanders
+        ("least-waste",), f"how to pick the group to scale up: one or more of {', '.join(EXPANDERS)}", read=_expanders
     )
-    estimator: str = option("binpacking", "how the number of nodes is found; there is no other", read=_estimator)
+    estimator: str = option("binpacking", "node count estimator; only binpacking is supported", read=_estimator)
     balance_similar_node_groups: bool = option(False, "spread new nodes over groups that differ only in their zone")
-    balancing_ignore_label: tuple[str, ...] = option((), "a label in which they may differ too", repeated=True)
-    balancing_label: tuple[str, ...] = option((), "a label that alone makes groups similar", repeated=True)
-    memory_difference_ratio: float = option(0.015, "share by which similar groups' memory may differ")
-    max_allocatable_difference_ratio: float = option(0.05, "the same for what their nodes have for pods")
-    max_free_difference_ratio: float = option(0.05, "the same for what daemon sets leave of that")
-    cores_total: tuple[int, int] = option((0, 320_000), "MIN:MAX, cores of the whole cluster", read=_bounds)
-    memory_total: tuple[int, int] = option(
-        (0, 6_400_000), "MIN:MAX, GiB of memory of the whole cluster", read=_bounds
+    balancing_ignore_label: tuple[str, ...] = option((), "label to ignore when comparing node groups", repeated=True)
+    balancing_label: tuple[str, ...] = option((), "compare node groups by this label only", repeated=True)
+    memory_difference_ratio: float = option(
+        0.015, "maximum relative difference in memory capacity between similar groups"
     )
+    max_allocatable_difference_ratio: float = option(
+        0.05, "maximum relative difference in allocatable resources between similar groups"
+    )
+    max_free_difference_ratio: float = option(
+        0.05, "maximum relative difference in resources left free by DaemonSets between similar groups"
+    )
+    cores_total: tuple[int, int] = option((0, 320_000), "MIN:MAX CPU cores in the cluster", read=_bounds)
+    memory_total: tuple[int, int] = option((0, 6_400_000), "MIN:MAX GiB of memory in the cluster", read=_bounds)
     gpu_total: tuple[tuple[str, Bounds], ...] = option(
-        (), "TYPE:MIN:MAX, its GPUs of a type", repeated=True, read=_gpus
+        (), "TYPE:MIN:MAX GPUs of one type in the cluster", repeated=True, read=_gpus
     )
-    scale_up_from_zero: bool = option(True, "act in a cluster that has no ready node too")
-    max_nodes_total: int = option(0, "no node is started when the cluster has so many; 0: no limit")
-    max_nodes_per_scaleup: int = option(1000, "nodes started at once")
-    enforce_node_group_min_size: bool = option(False, "start nodes of a group below its minimum")
-    startup_taint: tuple[str, ...] = option((), "key of a taint with which a node is not ready yet", repeated=True)
-    startup_taint_prefix: tuple[str, ...] = option((), "how such keys begin", repeated=True)
+    scale_up_from_zero: bool = option(True, "scale up even if the cluster has no ready node")
+    max_nodes_total: int = option(0, "maximum number of nodes in the cluster; 0: no limit")
+    max_nodes_per_scaleup: int = option(1000, "maximum nodes added in one scale-up")
+    enforce_node_group_min_size: bool = option(False, "scale up node groups that are below their minimum size")
+    startup_taint: tuple[str, ...] = option((), "key of a taint that marks a node as still starting", repeated=True)
+    startup_taint_prefix: tuple[str, ...] = option((), "key prefix of startup taints", repeated=True)
     ignore_taint: tuple[str, ...] = option((), "the former name of --startup-taint", repeated=True)
     status_taint: tuple[str, ...] = option((), "key of a taint that new nodes will not have", repeated=True)
-    max_node_provision_time: float = _time(900.0, "seconds within which a node that was asked for registers")
-    max_node_startup_time: float = _time(900.0, "seconds within which a registered node becomes ready")
-    initial_node_group_backoff_duration: float = _time(300.0, "seconds for which a group that failed is left alone")
-    max_node_group_backoff_duration: float = _time(1800.0, "the longest such pause; it doubles with each failure")
-    node_group_backoff_reset_timeout: float = _time(10800.0, "seconds after which failures are forgotten")
-    max_total_unready_percentage: float = option(45.0, "of nodes that are not ready, above which nothing is done")
-    ok_total_unready_count: int = option(3, "nodes that may be not ready whatever their share")
+    max_node_provision_time: float = _time(900.0, "seconds to wait for a requested node to register")
+    max_node_startup_time: float = _time(900.0, "seconds to wait for a registered node to become ready")
+    initial_node_group_backoff_duration: float = _time(300.0, "initial backoff of a failed node group, in seconds")
+    max_node_group_backoff_duration: float = _time(
+        1800.0, "maximum node group backoff in seconds; the backoff doubles with each failure"
+    )
+    node_group_backoff_reset_timeout: float = _time(10800.0, "seconds after which a group's backoff is reset")
+    max_total_unready_percentage: float = option(45.0, "percentage of unready nodes above which autoscaling stops")
+    ok_total_unready_count: int = option(3, "number of unready nodes tolerated regardless of the percentage")
 
     scale_down_enabled: bool = option(True, "remove nodes that are not needed")
-    scale_down_utilization_threshold: float = option(0.5, "share of cpu or memory asked for, below which one is not")
-    scale_down_gpu_utilization_threshold: float = option(0.5, "the same for a node with GPUs, where only they count")
-    scale_down_unneeded_time: float = _time(600.0, "seconds for which a node is not needed before it goes")
-    scale_down_unready_enabled: bool = option(True, "remove nodes that are not ready too")
-    scale_down_unready_time: float = _time(1200.0, "the same for a node that is not ready")
-    scale_down_delay_after_add: float = _time(600.0, "seconds after a node was asked for in which none goes")
-    scale_down_delay_after_delete: float = _time(0.0, "seconds after one went in which no other goes")
-    scale_down_delay_after_failure: float = _time(180.0, "seconds after one could not be removed in which none goes")
-    scale_down_delay_type_local: bool = option(False, "these three delays hold only for the group concerned")
-    scale_down_non_empty_candidates_count: int = option(30, "nodes with pods that are tried in one look; 0: all")
-    max_scale_down_parallelism: int = option(10, "nodes removed at once")
-    max_drain_parallelism: int = option(1, "nodes with pods removed at once")
-    max_pod_eviction_time: float = _time(120.0, "seconds for which a pod's eviction is tried")
-    max_graceful_termination_sec: float = option(600.0, "most seconds that a pod gets to end")
+    scale_down_utilization_threshold: float = option(
+        0.5, "fraction of CPU or memory requested below which a node may be removed"
+    )
+    scale_down_gpu_utilization_threshold: float = option(
+        0.5, "fraction of GPUs requested below which a GPU node may be removed; CPU and memory are ignored"
+    )
+    scale_down_unneeded_time: float = _time(600.0, "seconds that a node must be unneeded before it is removed")
+    scale_down_unready_enabled: bool = option(True, "also remove unready nodes")
+    scale_down_unready_time: float = _time(
+        1200.0, "seconds that an unready node must be unneeded before it is removed"
+    )
+    scale_down_delay_after_add: float = _time(600.0, "seconds to pause scale-down after a scale-up")
+    scale_down_delay_after_delete: float = _time(0.0, "seconds to pause scale-down after a node is removed")
+    scale_down_delay_after_failure: float = _time(180.0, "seconds to pause scale-down after a failed removal")
+    scale_down_delay_type_local: bool = option(False, "apply the --scale-down-delay-after-* delays per node group")
+    scale_down_non_empty_candidates_count: int = option(
+        30, "non-empty nodes considered for removal in one scan; 0: all"
+    )
+    max_scale_down_parallelism: int = option(10, "maximum nodes removed concurrently")
+    max_drain_parallelism: int = option(1, "maximum nodes drained concurrently")
+    max_pod_eviction_time: float = _time(120.0, "seconds to keep retrying a pod's eviction")
+    max_graceful_termination_sec: float = option(
+        600.0, "maximum termination grace period of a drained pod, in seconds"
+    )
     node_delete_delay_after_taint: float = _time(5.0, "seconds between a node's taint and its removal")
-    node_deletion_delay_timeout: float = _time(120.0, "most seconds for which annotations hold up a node's removal")
-    cordon_node_before_terminating: bool = option(True, "cordon a node that goes, besides tainting it")
-    max_bulk_soft_taint_count: int = option(10, "nodes marked as candidates, or no longer, in one look")
-    ignore_daemonsets_utilization: bool = option(False, "pods of daemon sets do not count for a node's use")
-    ignore_mirror_pods_utilization: bool = option(False, "nor do mirror pods")
-    daemonset_eviction_for_empty_nodes: bool = option(False, "evict daemon sets' pods of empty nodes")
-    daemonset_eviction_for_occupied_nodes: bool = option(True, "evict daemon sets' pods of other nodes")
+    node_deletion_delay_timeout: float = _time(120.0, "maximum seconds that annotations can delay a node's removal")
+    cordon_node_before_terminating: bool = option(
+        True, "cordon a node before removing it, in addition to tainting it"
+    )
+    max_bulk_soft_taint_count: int = option(10, "maximum nodes soft-tainted or untainted in one scan")
+    ignore_daemonsets_utilization: bool = option(False, "ignore DaemonSet pods when computing node utilization")
+    ignore_mirror_pods_utilization: bool = option(False, "ignore mirror pods when computing node utilization")
+    daemonset_eviction_for_empty_nodes: bool = option(False, "evict DaemonSet pods from empty nodes before removal")
+    daemonset_eviction_for_occupied_nodes: bool = option(
+        True, "evict DaemonSet pods from non-empty nodes before removal"
+    )
     skip_nodes_with_local_storage: bool = option(True, "keep nodes whose pods have emptyDir or hostPath volumes")
-    skip_nodes_with_system_pods: bool = option(True, "keep nodes with young pods of kube-system without a budget")
+    skip_nodes_with_system_pods: bool = option(
+        True, "keep nodes with recently created kube-system pods that have no PDB"
+    )
     blocking_system_pod_distruption_timeout: float = _time(
-        3600.0, "seconds after which such a pod keeps its node no longer; the name is upstream's"
+        3600.0, "age in seconds after which a kube-system pod no longer blocks scale-down (upstream's spelling)"
     )
     skip_nodes_with_custom_controller_pods: bool = option(True, "keep nodes with pods of unknown controllers")
-    write_status_configmap: bool = option(True, "tell the state in a ConfigMap")
-    status_config_map_name: str = option("cluster-autoscaler-status", "its name, in kube-system")
+    write_status_configmap: bool = option(True, "write the autoscaler's status to a ConfigMap")
+    status_config_map_name: str = option("cluster-autoscaler-status", "name of the status ConfigMap in kube-system")
 
     @property
     def has_node_groups(self) -> bool:

@@ -12,83 +12,95 @@ from argosy.objects import load_balancer
 @dataclass(frozen=True)
 class Config:
     api_servers: tuple[str, ...] = option(help="API servers' gRPC addresses, host:port,…")
-    ca: str = option("", "PEM file of the cluster's certificate authority")
+    ca: str = option("", "PEM file of the cluster CA")
     certificate: str = option("", "PEM file of this process's client certificate", needs=("ca", "key"))
-    key: str = option("", "PEM file of its key", needs=("ca", "certificate"))
+    key: str = option("", "PEM file of the key for --certificate", needs=("ca", "certificate"))
     listen: str = option(
         "",
-        "IP:PORT of /metrics and health, by HTTPS; empty: not served",
+        "IP:PORT for /metrics and health checks over HTTPS; empty: disabled",
         needs=("server_certificate", "server_key", "ca"),
     )
-    server_certificate: str = option("", "PEM file of the certificate shown there", needs=("server_key",))
-    server_key: str = option("", "PEM file of its key", needs=("server_certificate",))
+    server_certificate: str = option("", "PEM file of the serving certificate for --listen", needs=("server_key",))
+    server_key: str = option("", "PEM file of the key for --server-certificate", needs=("server_certificate",))
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "write the log here instead of to stderr")
-    identity: str = option("", "name in the leader's lease; empty: host name and a random id")
-    controllers: tuple[str, ...] = option(("*",), "which run: names, * for all, -NAME to leave one out")
+    identity: str = option("", "identity for leader election (default: host name and a random ID)")
+    controllers: tuple[str, ...] = option(("*",), "controllers to run: names, * for all, -NAME to disable one")
 
-    cluster_cidr: tuple[str, ...] = option((), "pod networks, one per address family; empty: nodes get no podCIDR")
-    node_cidr_mask_size_ipv4: int = option(24, "size of a node's share of the IPv4 pod network")
-    node_cidr_mask_size_ipv6: int = option(64, "size of a node's share of the IPv6 pod network")
-    service_cluster_ip_range: tuple[str, ...] = option((), "service networks, kept out of the nodes' shares")
-    service_account_key: str = option("", "taken for upstream's sake, not read: the API server signs all tokens")
-    load_balancer: bool = option(True, "serve Services of type LoadBalancer; off: they are a cloud controller's")
+    cluster_cidr: tuple[str, ...] = option((), "pod CIDRs, one per IP family; empty: nodes get no podCIDR")
+    node_cidr_mask_size_ipv4: int = option(24, "prefix length of each node's IPv4 pod CIDR")
+    node_cidr_mask_size_ipv6: int = option(64, "prefix length of each node's IPv6 pod CIDR")
+    service_cluster_ip_range: tuple[str, ...] = option((), "Service CIDRs, excluded from the nodes' pod CIDRs")
+    service_account_key: str = option(
+        "", "ignored, accepted for upstream compatibility; the API server signs all tokens"
+    )
+    load_balancer: bool = option(
+        True, "manage Services of type LoadBalancer; turn off to leave them to a cloud controller"
+    )
     load_balancer_pool: tuple[str, ...] = option(
         (), "addresses for Services of type LoadBalancer, CIDR or FIRST-LAST; empty: they stay pending"
     )
-    volume_snapshots: bool = option(False, "serve VolumeSnapshots, whose definitions the add-on snapshots makes")
+    volume_snapshots: bool = option(
+        False, "run the VolumeSnapshot controller; the snapshots add-on installs its CRDs"
+    )
     root_ca: str = option("", "PEM file that is published as kube-root-ca.crt in every namespace")
     cluster_signing_certificate: str = option(
-        "", "PEM file of the authority that signs nodes' certificates", needs=("cluster_signing_key",)
+        "", "PEM file of the CA that signs node certificates", needs=("cluster_signing_key",)
     )
-    cluster_signing_key: str = option("", "PEM file of its key", needs=("cluster_signing_certificate",))
+    cluster_signing_key: str = option(
+        "", "PEM file of the key for --cluster-signing-certificate", needs=("cluster_signing_certificate",)
+    )
     cluster_signing_duration: float = option(31_536_000.0, "validity of a signed certificate, seconds")
     unproven_addresses: tuple[str, ...] = option(
         (),
-        "addresses or ranges that nodes' serving certificates name only if a person approves, such as a balancer's",
+        "addresses or CIDRs, such as a load balancer's, that need manual approval in a node's serving certificate",
     )
 
     leader_elect: bool = option(True, "act only while holding the lease kube-system/kube-controller-manager")
-    leader_elect_lease_duration: float = option(15.0, "seconds after which another one takes over")
+    leader_elect_lease_duration: float = option(
+        15.0, "seconds without a lease renewal before another replica takes over"
+    )
     leader_elect_renew_deadline: float = option(10.0, "seconds without renewal after which the leader stops")
-    leader_elect_retry_period: float = option(2.0, "seconds between attempts")
+    leader_elect_retry_period: float = option(2.0, "seconds between attempts to acquire or renew the lease")
 
-    concurrent_deployment_syncs: int = option(5, "deployments worked on at once")
-    concurrent_replicaset_syncs: int = option(5, "replica sets worked on at once")
-    concurrent_statefulset_syncs: int = option(5, "stateful sets worked on at once")
-    concurrent_daemonset_syncs: int = option(2, "daemon sets worked on at once")
-    concurrent_rc_syncs: int = option(5, "replication controllers worked on at once")
-    concurrent_job_syncs: int = option(5, "jobs worked on at once")
-    concurrent_cron_job_syncs: int = option(5, "cron jobs worked on at once")
-    concurrent_ttl_after_finished_syncs: int = option(5, "finished jobs removed at once")
+    concurrent_deployment_syncs: int = option(5, "Deployments synced concurrently")
+    concurrent_replicaset_syncs: int = option(5, "ReplicaSets synced concurrently")
+    concurrent_statefulset_syncs: int = option(5, "StatefulSets synced concurrently")
+    concurrent_daemonset_syncs: int = option(2, "DaemonSets synced concurrently")
+    concurrent_rc_syncs: int = option(5, "ReplicationControllers synced concurrently")
+    concurrent_job_syncs: int = option(5, "Jobs synced concurrently")
+    concurrent_cron_job_syncs: int = option(5, "CronJobs synced concurrently")
+    concurrent_ttl_after_finished_syncs: int = option(5, "finished Jobs deleted concurrently")
     job_pod_failure_backoff: float = option(
-        10.0, "seconds after a job's pod failed until the next is made; doubles with each failure"
+        10.0, "seconds before a Job's failed pod is replaced; doubles with each failure"
     )
-    job_max_pod_failure_backoff: float = option(600.0, "the most that it grows to")
+    job_max_pod_failure_backoff: float = option(600.0, "maximum backoff after a Job's pod fails, in seconds")
     concurrent_service_endpoint_syncs: int = option(
-        5, "services worked on at once, for slices and for endpoints each"
+        5, "Services synced concurrently by each of the EndpointSlice and Endpoints controllers"
     )
-    max_endpoints_per_slice: int = option(100, "addresses in one EndpointSlice")
-    mirroring_concurrent_service_endpoint_syncs: int = option(5, "Endpoints mirrored to slices at once")
-    mirroring_max_endpoints_per_subset: int = option(1000, "addresses of an Endpoints subset that are mirrored")
-    concurrent_namespace_syncs: int = option(10, "namespaces worked on at once")
-    concurrent_serviceaccount_token_syncs: int = option(5, "token Secrets worked on at once")
-    concurrent_resource_quota_syncs: int = option(5, "quotas worked on at once")
-    resource_quota_sync_period: float = option(300.0, "seconds between two counts of what all quotas hold")
-    concurrent_gc_syncs: int = option(20, "objects collected at once")
+    max_endpoints_per_slice: int = option(100, "maximum endpoints in one EndpointSlice")
+    mirroring_concurrent_service_endpoint_syncs: int = option(5, "Endpoints mirrored to EndpointSlices concurrently")
+    mirroring_max_endpoints_per_subset: int = option(1000, "maximum addresses mirrored per Endpoints subset")
+    concurrent_namespace_syncs: int = option(10, "namespaces synced concurrently")
+    concurrent_serviceaccount_token_syncs: int = option(5, "token Secrets synced concurrently")
+    concurrent_resource_quota_syncs: int = option(5, "ResourceQuotas synced concurrently")
+    resource_quota_sync_period: float = option(300.0, "seconds between full recalculations of quota usage")
+    concurrent_gc_syncs: int = option(20, "objects garbage-collected concurrently")
 
-    node_monitor_period: float = option(5.0, "seconds between two looks at all nodes")
-    node_monitor_grace_period: float = option(50.0, "seconds without a sign of life until a node is Unknown")
-    node_startup_grace_period: float = option(60.0, "the same for a node that never gave one")
-    node_eviction_rate: float = option(0.1, "nodes per second that start losing their pods")
-    secondary_node_eviction_rate: float = option(0.01, "the same while a zone is unhealthy")
-    unhealthy_zone_threshold: float = option(0.55, "share of nodes not ready that makes a zone unhealthy")
-    large_cluster_size_threshold: int = option(50, "zones up to this size are not evicted from at all when unhealthy")
-    disable_force_detach_on_timeout: bool = option(
-        False, "never detach a volume from a lost node after six minutes, only by the taint out-of-service"
+    node_monitor_period: float = option(5.0, "seconds between node health checks")
+    node_monitor_grace_period: float = option(50.0, "seconds without a heartbeat before a node is marked Unknown")
+    node_startup_grace_period: float = option(
+        60.0, "seconds before a new node that has sent no heartbeat is marked Unknown"
     )
-    terminated_pod_gc_threshold: int = option(12500, "finished pods kept; 0: all")
-    pod_gc_period: float = option(20.0, "seconds between two collections of pods")
+    node_eviction_rate: float = option(0.1, "nodes per second on which pod eviction starts")
+    secondary_node_eviction_rate: float = option(0.01, "node eviction rate while a zone is unhealthy")
+    unhealthy_zone_threshold: float = option(0.55, "fraction of unready nodes at which a zone is unhealthy")
+    large_cluster_size_threshold: int = option(50, "eviction stops in unhealthy zones with at most this many nodes")
+    disable_force_detach_on_timeout: bool = option(
+        False, "do not force-detach volumes from a lost node after six minutes; only the out-of-service taint does"
+    )
+    terminated_pod_gc_threshold: int = option(12500, "number of terminated pods to keep; 0: all")
+    pod_gc_period: float = option(20.0, "seconds between pod garbage collections")
     pod_gc_quarantine: float = option(40.0, "seconds that a node must be missing before its pods are removed")
 
     def validate(self) -> None:

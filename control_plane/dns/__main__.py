@@ -23,6 +23,6 @@ async def main(config: Config) -> None:
 
 
 if __name__ == "__main__":
-    flags = parse(Config, "argosy.control_plane.dns", "DNS server of a cluster.")
+    flags = parse(Config, "argosy.control_plane.dns", "Run the cluster DNS server.")
     logs.setup(flags.log_level, flags.log_file)
     uvloop.run(main(flags))

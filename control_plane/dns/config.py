@@ -13,11 +13,13 @@ class Config:
 
     listen: str = option(help="IP:PORT for UDP and TCP")
     api_servers: tuple[str, ...] = option((), help="gRPC addresses of API servers, host:port or unix:PATH")
-    ca: str = option("", help="PEM file of the cluster's authority")
+    ca: str = option("", help="PEM file of the cluster CA")
     certificate: str = option("", help="PEM file of this client's certificate", needs=("ca", "key"))
-    key: str = option("", help="PEM file of its key", needs=("ca", "certificate"))
-    cluster_domain: str = option("cluster.local", help="the domain of the cluster's names")
-    upstream: tuple[str, ...] = option((), help="what the Corefile's /etc/resolv.conf has, IP or IP:PORT each")
-    metrics_bind_address: str = option("", help="IP:PORT where /metrics is, without TLS; empty: nowhere")
+    key: str = option("", help="PEM file of the key for --certificate", needs=("ca", "certificate"))
+    cluster_domain: str = option("cluster.local", help="the cluster's DNS domain")
+    upstream: tuple[str, ...] = option(
+        (), help="upstream resolvers (IP or IP:PORT) that /etc/resolv.conf stands for in the Corefile"
+    )
+    metrics_bind_address: str = option("", help="IP:PORT for /metrics, without TLS; empty: disabled")
     log_level: str = option("info", help="debug, info, warning or error")
-    log_file: str = option("", help="file for logs instead of stderr")
+    log_file: str = option("", help="write the log to this file instead of stderr")

@@ -94,36 +94,38 @@ class DnsMetrics:
         requests = {(*same.values(), *labels): count for labels, count in self._requests.items()}
         secured = {(*same.values(), zone): count for zone, count in self._secured.items()}
         responses = {(*same.values(), *labels): count for labels, count in self._responses.items()}
-        about = "Questions by zone, protocol, address family and type"
+        about = "DNS requests by zone, protocol, address family and type"
         names = (*same, "zone", "proto", "family", "type")
         return [
             _build(),
-            family("counter", "coredns_panics_total", "Questions that met a fault of the server", self.panics),
+            family("counter", "coredns_panics_total", "Requests that caused an internal error", self.panics),
             family("counter", "coredns_dns_requests_total", about, requests, names),
-            family("counter", "coredns_dns_do_requests_total", "Questions with the DO bit", secured, (*same, "zone")),
-            histogram("coredns_dns_request_duration_seconds", "Time until the answer", self._seconds, same),
-            histogram("coredns_dns_request_size_bytes", "Size of questions", self._request_bytes, same),
-            histogram("coredns_dns_response_size_bytes", "Size of answers", self._response_bytes, same),
             family(
-                *("counter", "coredns_dns_responses_total", "Answers by response code and by who gave them"),
+                "counter", "coredns_dns_do_requests_total", "Requests with the DO bit set", secured, (*same, "zone")
+            ),
+            histogram("coredns_dns_request_duration_seconds", "Request latency in seconds", self._seconds, same),
+            histogram("coredns_dns_request_size_bytes", "Request size in bytes", self._request_bytes, same),
+            histogram("coredns_dns_response_size_bytes", "Response size in bytes", self._response_bytes, same),
+            family(
+                *("counter", "coredns_dns_responses_total", "Responses by response code and plugin"),
                 responses,
                 (*same, "zone", "rcode", "plugin"),
             ),
             family(
                 *("counter", "coredns_forward_max_concurrent_rejects_total"),
-                "Questions for other resolvers that were refused, as too many were under way",
+                "Queries not forwarded because the concurrency limit was reached",
                 self.rejected,
             ),
             histogram(
-                *("coredns_proxy_request_duration_seconds", "Time until another resolver's answer"),
+                *("coredns_proxy_request_duration_seconds", "Latency of upstream resolvers"),
                 self._upstream,
                 {"proxy_name": "forward"},
             ),
             histogram(
-                *("coredns_kubernetes_dns_programming_duration_seconds", "Time from a change to its records"),
+                *("coredns_kubernetes_dns_programming_duration_seconds", "DNS programming latency"),
                 self._programming,
             ),
-            family("counter", "coredns_reload_failed_total", "Corefiles that were not taken", self.failed_reloads),
+            family("counter", "coredns_reload_failed_total", "Failed Corefile reloads", self.failed_reloads),
             *self._cache_families(server),
         ]
 
@@ -134,10 +136,10 @@ class DnsMetrics:
         entries = {(*same, kind): sum(sizes()[kind] for sizes in self.caches) for kind in self.cache_hits}
         misses = {same: self.cache_requests - sum(hits.values())}
         return [
-            family("gauge", "coredns_cache_entries", "Answers in the cache", entries, (*labels, "type")),
-            family("counter", "coredns_cache_hits_total", "Answers from the cache", hits, (*labels, "type")),
-            family("counter", "coredns_cache_misses_total", "Questions that passed the cache", misses, labels),
-            family("counter", "coredns_cache_requests_total", "Questions to it", {same: self.cache_requests}, labels),
+            family("gauge", "coredns_cache_entries", "Entries in the cache", entries, (*labels, "type")),
+            family("counter", "coredns_cache_hits_total", "Cache hits", hits, (*labels, "type")),
+            family("counter", "coredns_cache_misses_total", "Cache misses", misses, labels),
+            family("counter", "coredns_cache_requests_total", "Cache lookups", {same: self.cache_requests}, labels),
         ]
 
 
@@ -146,5 +148,5 @@ def _build() -> Lines:
     from importlib.metadata import version
 
     labels = {"version": version("argosy"), "revision": "", "goversion": ""}
-    about = "A metric with a constant 1 value, labeled by the version of Argosy, whose DNS server this is"
+    about = "A metric with a constant 1 value, labeled by the Argosy version of this DNS server"
     return family("gauge", "coredns_build_info", about, {tuple(labels.values()): 1}, tuple(labels))

@@ -20,6 +20,6 @@ async def main(config: Config) -> None:
 
 
 if __name__ == "__main__":
-    flags = parse(Config, "argosy.control_plane.ingress", "Ingress controller of a cluster.")
+    flags = parse(Config, "argosy.control_plane.ingress", "Run the cluster's ingress controller.")
     logs.setup(flags.log_level, flags.log_file)
     uvloop.run(main(flags))

@@ -165,7 +165,7 @@ def _usage_column(resource: str) -> Callable[[JsonObject, float], object]:
 _USAGE: Final = (
     Column("CPU", _usage_column("cpu"), description="Cores used."),
     Column("Memory", _usage_column("memory"), description="Working set."),
-    Column("Window", lambda obj, _now: str(obj.get("window", "")), description="Over how long it was measured."),
+    Column("Window", lambda obj, _now: str(obj.get("window", "")), description="Time window of the measurement."),
 )
 
 

@@ -10,34 +10,35 @@ from argosy.daemon.flags import option
 @dataclass(frozen=True)
 class Config:
     api_servers: tuple[str, ...] = option(help="API servers' gRPC addresses, host:port,…")
-    ca: str = option("", "PEM file of the cluster's certificate authority")
+    ca: str = option("", "PEM file of the cluster CA")
     certificate: str = option(
-        "", "PEM file of this process's client certificate, shown to nodes and API servers", needs=("ca", "key")
+        "", "PEM file of the client certificate for kubelets and API servers", needs=("ca", "key")
     )
-    key: str = option("", "PEM file of its key", needs=("ca", "certificate"))
+    key: str = option("", "PEM file of the key for --certificate", needs=("ca", "certificate"))
     listen: str = option(
         "127.0.0.1:4443", "IP:PORT of the aggregated API", needs=("server_certificate", "server_key")
     )
     server_certificate: str = option("", "PEM file of the certificate of the aggregated API", needs=("server_key",))
-    server_key: str = option("", "PEM file of its key", needs=("server_certificate",))
+    server_key: str = option("", "PEM file of the key for --server-certificate", needs=("server_certificate",))
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "write the log here instead of to stderr")
 
     metric_resolution: float = option(15.0, "seconds between two scrapes of the nodes")
-    kubelet_request_timeout: float = option(10.0, "seconds after which a node's answer is given up")
+    kubelet_request_timeout: float = option(10.0, "timeout for scraping a kubelet, in seconds")
     prometheus_url: str = option(
-        "", "where custom and external metrics come from; http://NAME.NAMESPACE.svc:PORT means a Service's endpoints"
+        "",
+        "Prometheus URL for custom and external metrics; http://NAME.NAMESPACE.svc:PORT uses a Service's endpoints",
     )
-    prometheus_ca_file: str = option("", "PEM file of the authority of an https Prometheus; else the machine's")
+    prometheus_ca_file: str = option("", "PEM file of the CA for an HTTPS Prometheus (default: the system's CAs)")
     prometheus_client_tls_cert_file: str = option(
-        "", "PEM file of the certificate shown to it", needs=("prometheus_client_tls_key_file",)
+        "", "PEM file of the client certificate for Prometheus", needs=("prometheus_client_tls_key_file",)
     )
     prometheus_client_tls_key_file: str = option(
-        "", "PEM file of its key", needs=("prometheus_client_tls_cert_file",)
+        "", "PEM file of the key for --prometheus-client-tls-cert-file", needs=("prometheus_client_tls_cert_file",)
     )
-    prometheus_token_file: str = option("", "file with the bearer token that is sent to it")
-    prometheus_header: tuple[str, ...] = option((), "further headers for it, NAME=VALUE,…")
-    metrics_relist_interval: float = option(30.0, "seconds between two looks at which series Prometheus has")
+    prometheus_token_file: str = option("", "file with the bearer token for Prometheus")
+    prometheus_header: tuple[str, ...] = option((), "extra request headers for Prometheus, NAME=VALUE,…")
+    metrics_relist_interval: float = option(30.0, "seconds between refreshes of the list of Prometheus series")
     adapter_config: str = option(
         "kube-system/metrics-adapter",
         "NAMESPACE/NAME of the ConfigMap whose config.yaml has prometheus-adapter's rules",

@@ -30,7 +30,7 @@ async def serve(config: Config) -> None:
 
 
 def main() -> None:
-    config = flags.parse(Config, "scheduler", "Gives each pod a node.")
+    config = flags.parse(Config, "scheduler", "Assign pods to nodes.")
     logs.setup(config.log_level, config.log_file)
     process_memory.search_seldom()
     try:

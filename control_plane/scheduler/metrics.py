@@ -35,12 +35,12 @@ class Metrics:
         for name, about, found in (
             ("scheduling_attempt", "Scheduling attempt latency, with binding, in seconds", self.attempted),
             ("scheduling_algorithm", "Scheduling algorithm latency in seconds", self.decided),
-            ("pod_scheduling_sli", "Seconds from a pod's coming to its binding", self._scheduled),
+            ("pod_scheduling_sli", "Seconds from first queueing a pod to binding it", self._scheduled),
         ):
             yield histogram(f"scheduler_{name}_duration_seconds", about, found)
         waiting = {(place,): count for place, count in self._queue.waiting.items()}
         yield family(
             "gauge", "scheduler_pending_pods", "Number of pending pods, by the queue type", waiting, ("queue",)
         )
-        about = "Number of unschedulable pods, by each plugin that turned them down"
+        about = "Number of unschedulable pods, by the plugin that rejected them"
         yield family("gauge", "scheduler_unschedulable_pods", about, self._queue.held_back(), ("plugin", "profile"))

@@ -33,7 +33,7 @@ log = logs.get("deploy.chaos.configured_faults")
 @dataclass(frozen=True)
 class Config:
     name: str = option(help="the cluster's name")
-    steps: str = option(help="JSON file: a list of steps as `argosy chaos random -o json` has them")
+    steps: str = option(help="JSON file with a list of steps, in the format of `argosy chaos random -o json`")
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "write the log here instead of to stderr")
 
@@ -69,7 +69,7 @@ def begin(layout: Layout, steps: Sequence[Mapping[str, Any]]) -> None:
 
 
 def main() -> None:
-    config = parse(Config, "argosy.deploy.chaos.configured_faults", "Begins faults at their times.")
+    config = parse(Config, "argosy.deploy.chaos.configured_faults", "Inject faults at their scheduled times.")
     logs.setup(config.log_level, config.log_file)
     layout, clock = Layout(config.name), real_host().clock
     with open(config.steps, encoding="utf-8") as file:

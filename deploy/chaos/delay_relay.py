@@ -40,13 +40,13 @@ log = logs.get("deploy.chaos.delay_relay")
 
 @dataclass(frozen=True)
 class Config:
-    cable: str = option(help="the bridge's end of the member's cable")
-    port: str = option(help="the port to make in its place")
-    bridge: str = option(help="the bridge")
-    out_ms: float = option(0.0, "delay of what the member sends, milliseconds")
-    out_jitter_ms: float = option(0.0, "give or take, milliseconds")
-    into_ms: float = option(0.0, "delay of what the member gets, milliseconds")
-    into_jitter_ms: float = option(0.0, "give or take, milliseconds")
+    cable: str = option(help="bridge-side interface of the member's link")
+    port: str = option(help="name of the bridge port to create in its place")
+    bridge: str = option(help="name of the bridge")
+    out_ms: float = option(0.0, "delay of the member's outbound traffic, in milliseconds")
+    out_jitter_ms: float = option(0.0, "jitter of the outbound delay, in milliseconds")
+    into_ms: float = option(0.0, "delay of the member's inbound traffic, in milliseconds")
+    into_jitter_ms: float = option(0.0, "jitter of the inbound delay, in milliseconds")
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "write the log here instead of to stderr")
 
@@ -113,7 +113,7 @@ def _give(target: int, frame: bytes) -> None:
 
 
 def main() -> int:
-    config = parse(Config, "argosy.deploy.chaos.delay_relay", "Delays one link of a cluster's LAN.")
+    config = parse(Config, "argosy.deploy.chaos.delay_relay", "Add latency to one link of a cluster's LAN.")
     logs.setup(config.log_level, config.log_file)
     stop, stopped = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
     signal.set_wakeup_fd(stopped)

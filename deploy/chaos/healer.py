@@ -30,7 +30,7 @@ class Config:
 
 
 def main() -> int:
-    config = parse(Config, "argosy.deploy.chaos.healer", "Heals a fault when its time is over.")
+    config = parse(Config, "argosy.deploy.chaos.healer", "Heal a fault when its duration has elapsed.")
     logs.setup(config.log_level, config.log_file)
     layout, clock = Layout(config.name), real_host().clock
 

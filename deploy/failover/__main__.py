@@ -30,8 +30,6 @@ async def main(config: Config) -> None:
 
 
 if __name__ == "__main__":
-    flags = parse(
-        Config, "argosy.deploy.failover", "Lets control planes on several machines stand in for each other."
-    )
+    flags = parse(Config, "argosy.deploy.failover", "Provide failover between control planes on several machines.")
     logs.setup(flags.log_level, flags.log_file)
     uvloop.run(main(flags))

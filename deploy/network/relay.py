@@ -33,9 +33,13 @@ log = logs.get("deploy.relay")
 
 @dataclass(frozen=True)
 class Config:
-    targets: tuple[str, ...] = option(help="where each socket leads, as argosy.deploy.network.relay_targets says")
-    listen_fds: tuple[str, ...] = option(help="sockets; the n-th is for the n-th target, over and over")
-    cluster: str = option("", "the one whose nodes targets name")
+    targets: tuple[str, ...] = option(
+        help="target of each socket, in the format of argosy.deploy.network.relay_targets"
+    )
+    listen_fds: tuple[str, ...] = option(
+        help="file descriptors of listening sockets, matched to the targets in order, cyclically"
+    )
+    cluster: str = option("", "name of the cluster whose nodes the targets refer to")
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "write the log here instead of to stderr")
 
@@ -191,7 +195,7 @@ async def run(config: Config) -> None:
 
 
 def main() -> None:
-    config = parse(Config, "argosy.deploy.network.relay", "Carries connections into and out of a LAN.")
+    config = parse(Config, "argosy.deploy.network.relay", "Relay connections into and out of a cluster's LAN.")
     logs.setup(config.log_level, config.log_file)
     with contextlib.suppress(KeyboardInterrupt):
         uvloop.run(run(config))

@@ -19,7 +19,7 @@ log = logs.get("deploy.supervisor")
 
 def main(zygote: Zygote | None = None) -> None:
     """Run the supervisor. Without a zygote, every process is started with exec instead of being forked."""
-    flags = parse(Config, "argosy.deploy.supervisor", "Keeps a cluster running.")
+    flags = parse(Config, "argosy.deploy.supervisor", "Supervise a cluster's processes.")
     logs.setup(flags.log_level, flags.log_file)
     time_limits.extend(flags.wait_s)
     try:

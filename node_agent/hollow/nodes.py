@@ -55,22 +55,22 @@ NEW_OBJECTS = 200_000
 @dataclass(frozen=True)
 class Config:
     count: int = option(help="how many nodes: hollow-1, hollow-2, …")
-    first_ip: str = option(help="addresses of the first, one for each IP family; the others follow it")
+    first_ip: str = option(help="IP addresses of the first node, one per IP family; later nodes count up from them")
     api_servers: tuple[str, ...] = option(help="gRPC addresses of the API servers, host:port,…")
-    ca: str = option("", "PEM file of the cluster's authority")
+    ca: str = option("", "PEM file of the cluster CA")
     certificate: str = option("", "PEM file of the client certificate", needs=("ca", "key"))
-    key: str = option("", "PEM file of its key", needs=("ca", "certificate"))
+    key: str = option("", "PEM file of the key for --certificate", needs=("ca", "certificate"))
     cpus: float = option(32.0, "CPUs of each node")
     memory_bytes: int = option(256 << 30, "memory of each node")
     max_pods: int = option(110, "how many pods a node takes")
     labels: tuple[str, ...] = option((), "labels of each Node, KEY=VALUE,…")
     taints: tuple[str, ...] = option((), "taints of each Node when it registers, KEY=VALUE:EFFECT,…")
     listen_port: int = option(
-        0, "of the nodes' HTTPS API, on their addresses; 0: not served", needs=("server_key", "ca")
+        0, "port of the kubelet HTTPS API on each node's address; 0: disabled", needs=("server_key", "ca")
     )
-    server_certificate: str = option("", "PEM file of that API's certificate", needs=("server_key",))
-    server_key: str = option("", "PEM file of its key", needs=("server_certificate",))
-    job_s: float = option(1.0, "how long containers run that are to end")
+    server_certificate: str = option("", "PEM file of the HTTPS API's certificate", needs=("server_key",))
+    server_key: str = option("", "PEM file of the key for --server-certificate", needs=("server_certificate",))
+    job_s: float = option(1.0, "simulated run time of containers that run to completion, in seconds")
     log_level: str = option("warning", "debug, info, warning or error")
     log_file: str = option("", "log to this file instead of stderr")
 
@@ -259,7 +259,7 @@ if __name__ == "__main__":
     settings = parse(
         Config,
         "argosy.node_agent.hollow.nodes",
-        "Nodes that only pretend to run their pods, many in one process.",
+        "Run many hollow nodes, which only simulate their pods, in one process.",
     )
     logs.setup(settings.log_level, settings.log_file)
     process_memory.search_seldom(NEW_OBJECTS)

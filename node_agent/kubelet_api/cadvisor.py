@@ -32,7 +32,7 @@ def _throttled_s(limits: Limits) -> Value:
 
 
 _GROUPS: Final[tuple[tuple[str, str, str, Callable[[GroupUsage], Value]], ...]] = (
-    ("memory_usage_bytes", "gauge", "Memory in use, caches too", lambda it: it.memory_bytes),
+    ("memory_usage_bytes", "gauge", "Memory in use, including caches", lambda it: it.memory_bytes),
     ("memory_working_set_bytes", "gauge", "Memory without inactive caches", lambda it: it.working_set_bytes),
     ("memory_rss", "gauge", "Anonymous memory, bytes", lambda it: it.rss_bytes),
     ("memory_cache", "gauge", "Page cache, bytes", lambda it: it.cache_bytes),
@@ -45,9 +45,9 @@ _LIMITS: Final[tuple[tuple[str, str, str, Callable[[Limits], Value]], ...]] = (
     ("cpu_cfs_periods_total", "counter", "Elapsed enforcement period intervals", lambda it: it.periods or None),
     ("cpu_cfs_throttled_periods_total", "counter", "Throttled period intervals", _throttled),
     ("cpu_cfs_throttled_seconds_total", "counter", "Time throttled, seconds", _throttled_s),
-    ("oom_events_total", "counter", "Processes killed for want of memory", lambda it: it.out_of_memory),
+    ("oom_events_total", "counter", "Processes killed by the OOM killer", lambda it: it.out_of_memory),
     ("spec_memory_limit_bytes", "gauge", "Memory limit; 0: none", lambda it: it.memory_bytes),
-    ("threads", "gauge", "Threads that run in it", lambda it: it.threads),
+    ("threads", "gauge", "Threads running in the container", lambda it: it.threads),
 )
 _DISKS: Final[tuple[tuple[str, str, Callable[[Transfers], int]], ...]] = (
     ("fs_reads_total", "Reads from disks", lambda it: it.reads),

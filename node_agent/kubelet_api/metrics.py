@@ -35,7 +35,11 @@ def work(metrics: AgentMetrics) -> Iterator[Lines]:
         ("pod_worker_duration", "Duration in seconds to sync a single pod.", metrics.passes),
         ("pod_start_duration", "Duration in seconds from first seeing a pod to its running.", metrics.pod_starts),
         ("pod_start_total_duration", "Duration in seconds to start a pod since creation.", metrics.pod_start_totals),
-        ("pod_start_sli_duration", "The same without image pulls and init containers.", metrics.pod_start_slis),
+        (
+            "pod_start_sli_duration",
+            "Duration in seconds to start a pod, excluding image pulls and init containers.",
+            metrics.pod_start_slis,
+        ),
         ("cgroup_manager_duration", "Duration in seconds for cgroup manager operations.", metrics.cgroups),
         ("runtime_operations_duration", "Duration in seconds of runtime operations.", metrics.runtime_calls),
     )
@@ -44,7 +48,9 @@ def work(metrics: AgentMetrics) -> Iterator[Lines]:
     calls, errors = metrics.runtime_calls.counts(), metrics.runtime_errors
     kind = ("operation_type",)
     yield family("counter", "kubelet_runtime_operations_total", "Runtime operations by type.", calls, kind)
-    yield family("counter", "kubelet_runtime_operations_errors_total", "Those that failed.", errors, kind)
+    yield family(
+        "counter", "kubelet_runtime_operations_errors_total", "Runtime operation errors by type.", errors, kind
+    )
     about = "Pod evictions by eviction signal."
     yield family("counter", "kubelet_evictions", about, metrics.evictions, ("eviction_signal",))
     about = "Pod preemptions by the resource that was lacking."
@@ -53,16 +59,22 @@ def work(metrics: AgentMetrics) -> Iterator[Lines]:
     yield family("counter", "kubelet_admission_rejections_total", about, metrics.rejections, ("reason",))
     about, labels = "Container terminations.", ("container_type", "exit_code", "reason")
     yield family("counter", "kubelet_terminated_containers_total", about, metrics.terminations, labels)
-    yield family("gauge", "kubelet_mirror_pods", "Mirrors of the node's static pods.", metrics.mirror_pods)
+    yield family("gauge", "kubelet_mirror_pods", "Number of mirror pods.", metrics.mirror_pods)
     name, about = "kubelet_started_user_namespaced_pods", "Pods with user namespaces that were started."
     yield family("counter", f"{name}_total", about, metrics.user_namespace_starts)
-    yield family("counter", f"{name}_errors_total", "Those whose start failed.", metrics.user_namespace_errors)
+    yield family(
+        "counter", f"{name}_errors_total", "Failed user-namespaced pod starts.", metrics.user_namespace_errors
+    )
     if metrics.provider_config:
         name, about = "kubelet_credential_provider", "Runs of credential providers that failed."
         yield family("counter", f"{name}_plugin_errors_total", about, metrics.provider_errors, ("plugin_name",))
-        yield histogram(f"{name}_plugin_duration", "Seconds that their runs took.", metrics.provider_calls)
+        yield histogram(f"{name}_plugin_duration", "Credential provider run time in seconds.", metrics.provider_calls)
         yield family(
-            "gauge", f"{name}_config_info", "Their configuration.", {(metrics.provider_config,): 1}, ("hash",)
+            "gauge",
+            f"{name}_config_info",
+            "Hash of the credential provider config.",
+            {(metrics.provider_config,): 1},
+            ("hash",),
         )
     for edge, at_s in (("start", metrics.shutdown_start_s), ("end", metrics.shutdown_end_s)):
         about = f"Last graceful shutdown {edge} time since unix epoch in seconds"
@@ -70,9 +82,9 @@ def work(metrics: AgentMetrics) -> Iterator[Lines]:
     about = "Duration in seconds of preparing or unpreparing all of a pod's resource claims."
     yield histogram("dra_operations_duration_seconds", about, metrics.dra_operations)
     yield histogram(
-        "dra_grpc_operations_duration_seconds", "Duration in seconds of drivers' calls.", metrics.dra_calls
+        "dra_grpc_operations_duration_seconds", "Duration in seconds of DRA driver calls.", metrics.dra_calls
     )
-    about = "Resource claims in use on the node, by driver and for any."
+    about = "ResourceClaims in use on the node, per driver and in total."
     yield family("gauge", "dra_resource_claims_in_use", about, metrics.claims_in_use(), ("driver_name",))
     yield histogram("storage_operation_duration_seconds", "Storage operation duration.", metrics.volumes)
     yield histogram("csi_operations_seconds", "Duration of calls to CSI drivers.", metrics.csi_calls)

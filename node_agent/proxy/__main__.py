@@ -153,7 +153,7 @@ async def main(config: Config) -> None:
 
 
 if __name__ == "__main__":
-    flags = parse(Config, "argosy.node_agent.proxy", "Service proxy of a node.")
+    flags = parse(Config, "argosy.node_agent.proxy", "Run a node's Service proxy (kube-proxy).")
     logs.setup(flags.log_level, flags.log_file)
     set_sysctls()
     uvloop.run(main(flags))

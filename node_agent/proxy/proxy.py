@@ -53,38 +53,40 @@ class Config:
     node_name: str = option(help="name of this node's Node object")
     node_ip: str = option(help="addresses of this node, one for each IP family, comma-separated")
     api_servers: tuple[str, ...] = option(help="gRPC addresses of API servers, host:port or unix:PATH")
-    ca: str = option("", help="PEM file of the cluster's authority")
+    ca: str = option("", help="PEM file of the cluster CA")
     certificate: str = option("", help="PEM file of this client's certificate", needs=("ca", "key"))
-    key: str = option("", help="PEM file of its key", needs=("ca", "certificate"))
-    cluster_cidr: tuple[str, ...] = option((), help="pod ranges, one a family; other traffic to VIPs is masqueraded")
+    key: str = option("", help="PEM file of the key for --certificate", needs=("ca", "certificate"))
+    cluster_cidr: tuple[str, ...] = option(
+        (), help="pod CIDRs, one per IP family; other traffic to Service IPs is masqueraded"
+    )
     proxy_mode: str = option("iptables", help="iptables or nftables; none: Services are left to another program")
     cni: str = option(
-        "auto", help="auto: a tunnel to other segments; vxlan: to all nodes; none: neither routes nor policies"
+        "auto", help="auto: tunnel to other subnets; vxlan: tunnel to all nodes; none: no routes or network policies"
     )
-    own_machine: bool = option(False, help="the node is a machine, and so are the control planes")
+    own_machine: bool = option(False, help="the node and the control planes are separate machines")
     service_cidr: tuple[str, ...] = option(
-        (), help="Service ranges, one per family, for a machine's masquerade table"
+        (), help="Service CIDRs, one per IP family, for a machine's masquerade table"
     )
     pod_ports: tuple[str, ...] = option((), help="TCP ports of the node that its pods may reach through its firewall")
     cni_data_dir: str = option("/run/cni/networks", help="where the kubelet keeps pods' address leases")
-    network_problem_file: str = option("", help="file that tells the kubelet why pods have no network; empty: none")
+    network_problem_file: str = option(
+        "", help="file that reports to the kubelet why pods have no network; empty: none"
+    )
     nodeport_addresses: tuple[str, ...] = option(
-        (), help="ranges of the addresses at which node ports answer, or `primary` for --node-ip; empty: all"
+        (), help="CIDRs of the addresses that serve node ports, or `primary` for --node-ip; empty: all"
     )
-    min_sync_period_s: float = option(0.1, help="least time between two syncs, seconds")
-    sync_period_s: float = option(30.0, help="how often the rules are looked after, seconds")
-    full_sync_period_s: float = option(
-        3600.0, help="how often everything is written anew in a small cluster, seconds"
-    )
+    min_sync_period_s: float = option(0.1, help="minimum seconds between syncs")
+    sync_period_s: float = option(30.0, help="seconds between periodic checks of the rules")
+    full_sync_period_s: float = option(3600.0, help="seconds between full rewrites of the rules in a small cluster")
     load_balancer_lease_s: int = option(
-        9, help="after this long without a sign of this node others take its addresses"
+        9, help="seconds without a renewal before other nodes take over this node's load balancer addresses"
     )
-    healthz_bind_address: str = option("0.0.0.0:10256", help="where /healthz and /livez are; empty: nowhere")
+    healthz_bind_address: str = option("0.0.0.0:10256", help="address for /healthz and /livez; empty: disabled")
     metrics_bind_address: str = option(
-        "127.0.0.1:10249", help="where /metrics and /proxyMode are, without TLS; empty: nowhere"
+        "127.0.0.1:10249", help="address for /metrics and /proxyMode, without TLS; empty: disabled"
     )
     log_level: str = option("info", help="debug, info, warning or error")
-    log_file: str = option("", help="file for logs instead of stderr")
+    log_file: str = option("", help="write the log to this file instead of stderr")
 
     @property
     def node_ips(self) -> tuple[str, ...]:

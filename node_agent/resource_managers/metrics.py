@@ -10,8 +10,8 @@ from argosy.daemon.exposition import Lines, family, histogram
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 
 _COUNTED: Final = {
-    "cpu": ("cpu_manager_pinning", "Containers that were to get exclusive CPUs"),
-    "memory": ("memory_manager_pinning", "Containers that were to get memory of certain NUMA nodes"),
+    "cpu": ("cpu_manager_pinning", "Containers that required exclusive CPUs"),
+    "memory": ("memory_manager_pinning", "Containers that required memory pinned to NUMA nodes"),
     "topology": ("topology_manager_admission", "Pods that the topology manager was asked to admit"),
 }
 _BOUNDARIES: Final = (
@@ -24,25 +24,29 @@ _BOUNDARIES: Final = (
 
 def families(managers: ResourceManagers) -> Iterator[Lines]:
     admission, devices, cpus = managers.admission, managers.devices, managers.policies.cpus
-    name, about = "kubelet_device_plugin_registration_total", "Registrations of device plug-ins."
+    name, about = "kubelet_device_plugin_registration_total", "Device plugin registrations."
     yield family("counter", name, about, devices.plugins.registrations, ("resource_name",))
-    about = "Duration in seconds of device plug-ins' Allocate."
+    about = "Duration in seconds of device plugin Allocate calls."
     yield histogram("kubelet_device_plugin_alloc_duration_seconds", about, devices.allocations)
     for manager, (name, about) in _COUNTED.items():
         yield family("counter", f"kubelet_{name}_requests_total", f"{about}.", admission.requests[manager])
-        yield family("counter", f"kubelet_{name}_errors_total", f"{about}, in vain.", admission.errors[manager])
+        yield family("counter", f"kubelet_{name}_errors_total", f"{about}: failures.", admission.errors[manager])
     about = "Duration in milliseconds of the topology manager's admission."
     yield histogram("kubelet_topology_manager_admission_duration_ms", about, admission.durations_ms)
     for name, about, counts in (
-        ("count", "Containers and pods whose resources do not cross a boundary.", admission.aligned),
-        ("failure_count", "Those that were refused as they would have.", admission.not_aligned),
+        ("count", "Containers and pods whose resources are aligned to the boundary.", admission.aligned),
+        (
+            "failure_count",
+            "Containers and pods rejected because their resources could not be aligned.",
+            admission.not_aligned,
+        ),
     ):
         values = {key: counts[key] for key in _BOUNDARIES}
         name = f"kubelet_container_aligned_compute_resources_{name}"
         yield family("counter", name, about, values, ("boundary", "scope"))
     free = cpus.free if cpus is not None else frozenset()
     exclusive = [cpus.layout.cpus[number] for number in cpus.allocatable - free] if cpus is not None else []
-    about = "Shared CPUs that are not reserved, in thousandths."
+    about = "Shared CPUs that are not reserved, in millicores."
     yield family("gauge", "kubelet_cpu_manager_shared_pool_size_millicores", about, len(free) * 1000)
     yield family("gauge", "kubelet_cpu_manager_exclusive_cpu_allocation_count", "Exclusive CPUs.", len(exclusive))
     by_node = Counter((str(cpu.numa),) for cpu in exclusive)

@@ -151,7 +151,7 @@ PARAM_KIND: Final = columns.computed(
     "ParamKind", _shown_param_kind, description="The kind of the policy's parameters."
 )
 BINDING_COLUMNS: Final = (
-    columns.text("PolicyName", "spec", "policyName", description="The policy that the binding puts into force."),
-    columns.computed("ParamRef", _shown_parameters, description="Where the policy's parameters are."),
+    columns.text("PolicyName", "spec", "policyName", description="The policy that the binding applies."),
+    columns.computed("ParamRef", _shown_parameters, description="Reference to the policy's parameters."),
     AGE_COLUMN,
 )

@@ -114,7 +114,7 @@ def _validate_versions(versions: Sequence[Any], path: str) -> list[FieldError]:
 
 _COLUMNS: Final = (
     columns.computed(
-        "Webhooks", lambda obj: len(obj.get("webhooks") or ()), kind="integer", description="How many there are."
+        "Webhooks", lambda obj: len(obj.get("webhooks") or ()), kind="integer", description="Number of webhooks."
     ),
     AGE_COLUMN,
 )

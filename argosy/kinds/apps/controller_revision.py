@@ -47,7 +47,7 @@ CONTROLLER_REVISION = Kind(
     validate_update=validate_update,
     columns=(
         columns.computed("Controller", _controller, description="The object that owns the revision."),
-        columns.count("Revision", "revision", description="Its number, rising."),
+        columns.count("Revision", "revision", description="The revision number."),
         AGE_COLUMN,
     ),
 )

@@ -157,12 +157,14 @@ DAEMON_SET = Kind(
     prepare_update=prepare_update,
     columns=(
         columns.number("Desired", "status", "desiredNumberScheduled", description="Nodes that should run a pod."),
-        columns.number("Current", "status", "currentNumberScheduled", description="Those of them that have one."),
-        columns.number("Ready", "status", "numberReady", description="Those whose pod is ready."),
         columns.number(
-            "Up-to-date", "status", "updatedNumberScheduled", description="Those with the present template."
+            "Current", "status", "currentNumberScheduled", description="Nodes that should run a pod and do."
         ),
-        columns.number("Available", "status", "numberAvailable", description="Those whose pod counts as available."),
+        columns.number("Ready", "status", "numberReady", description="Nodes whose pod is ready."),
+        columns.number(
+            "Up-to-date", "status", "updatedNumberScheduled", description="Nodes whose pod has the current template."
+        ),
+        columns.number("Available", "status", "numberAvailable", description="Nodes whose pod is available."),
         columns.computed("Node Selector", _node_selector, description="Labels of the nodes that should run a pod."),
         AGE_COLUMN,
         *workload.TEMPLATE_COLUMNS,

@@ -108,7 +108,7 @@ DEPLOYMENT = Kind(
     prepare_create=prepare_create,
     prepare_update=keep_status,
     columns=(
-        columns.computed("Ready", _ready, description="Ready pods, of those wanted."),
+        columns.computed("Ready", _ready, description="Ready pods out of desired pods."),
         columns.computed("Up-to-date", lambda obj: columns.number_at(obj, "status", "updatedReplicas")),
         columns.computed("Available", lambda obj: columns.number_at(obj, "status", "availableReplicas")),
         AGE_COLUMN,

@@ -58,9 +58,9 @@ REPLICA_SET = Kind(
     prepare_create=prepare_create,
     prepare_update=keep_status,
     columns=(
-        columns.number("Desired", "spec", "replicas", description="How many pods there should be."),
-        columns.number("Current", "status", "replicas", description="How many there are."),
-        columns.number("Ready", "status", "readyReplicas", description="How many are ready."),
+        columns.number("Desired", "spec", "replicas", description="Desired number of pods."),
+        columns.number("Current", "status", "replicas", description="Current number of pods."),
+        columns.number("Ready", "status", "readyReplicas", description="Number of ready pods."),
         AGE_COLUMN,
         *workload.TEMPLATE_COLUMNS,
     ),

@@ -215,7 +215,7 @@ STATEFUL_SET = Kind(
     prepare_create=prepare_create,
     prepare_update=keep_status,
     columns=(
-        columns.computed("Ready", _ready, description="Ready pods, of those wanted."),
+        columns.computed("Ready", _ready, description="Ready pods out of desired pods."),
         AGE_COLUMN,
         *workload.TEMPLATE_COLUMNS[:2],
     ),

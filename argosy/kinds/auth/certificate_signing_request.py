@@ -211,10 +211,10 @@ CERTIFICATE_SIGNING_REQUEST = Kind(
     prepare_status_update=prepare_status_update,
     columns=(
         AGE_COLUMN,
-        columns.text("SignerName", "spec", "signerName", description="Who is to sign."),
-        columns.text("Requestor", "spec", "username", description="Who asked."),
-        columns.computed("RequestedDuration", _duration, description="For how long."),
-        columns.computed("Condition", _condition, description="How far it has come."),
+        columns.text("SignerName", "spec", "signerName", description="The requested signer."),
+        columns.text("Requestor", "spec", "username", description="The user that created the request."),
+        columns.computed("RequestedDuration", _duration, description="The requested lifetime of the certificate."),
+        columns.computed("Condition", _condition, description="Approval and issuance status."),
     ),
     fields={"spec.signerName": lambda obj: columns.text_at(obj, "spec", "signerName")},
 )

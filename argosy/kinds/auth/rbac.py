@@ -144,12 +144,14 @@ def _subjects(obj: JsonObject, kind: str) -> str:
 BINDING_COLUMNS = (
     columns.computed("Role", _role, description="The role that is bound."),
     AGE_COLUMN,
-    columns.computed("Users", lambda obj: _subjects(obj, "User"), priority=1, description="Users who have it."),
-    columns.computed("Groups", lambda obj: _subjects(obj, "Group"), priority=1, description="Groups that have it."),
+    columns.computed("Users", lambda obj: _subjects(obj, "User"), priority=1, description="Users bound to the role."),
+    columns.computed(
+        "Groups", lambda obj: _subjects(obj, "Group"), priority=1, description="Groups bound to the role."
+    ),
     columns.computed(
         "ServiceAccounts",
         lambda obj: _subjects(obj, "ServiceAccount"),
         priority=1,
-        description="Service accounts that have it.",
+        description="Service accounts bound to the role.",
     ),
 )

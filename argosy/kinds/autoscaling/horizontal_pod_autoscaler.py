@@ -319,11 +319,11 @@ HORIZONTAL_POD_AUTOSCALER = Kind(
     prepare_create=prepare_create,
     prepare_update=keep_status,
     columns=(
-        columns.computed("Reference", _reference_column, description="What is scaled."),
-        columns.computed("Targets", _target_column, description="Present and wanted value of each metric."),
-        columns.computed("MinPods", _least, description="Never fewer pods."),
-        columns.count("MaxPods", "spec", "maxReplicas", description="Never more pods."),
-        columns.count("Replicas", "status", "currentReplicas", description="Pods as last seen."),
+        columns.computed("Reference", _reference_column, description="The workload that is scaled."),
+        columns.computed("Targets", _target_column, description="Current and target value of each metric."),
+        columns.computed("MinPods", _least, description="Minimum number of replicas."),
+        columns.count("MaxPods", "spec", "maxReplicas", description="Maximum number of replicas."),
+        columns.count("Replicas", "status", "currentReplicas", description="Last observed number of replicas."),
         AGE_COLUMN,
     ),
 )

@@ -216,9 +216,9 @@ JOB = Kind(
     prepare_create=prepare_create,
     prepare_update=keep_status,
     columns=(
-        columns.computed("Status", state, description="What has become of it."),
-        columns.computed("Completions", _completions, description="Pods that succeeded, of those wanted."),
-        Column("Duration", _duration, description="Time from its start to its end, or until now."),
+        columns.computed("Status", state, description="Status of the Job."),
+        columns.computed("Completions", _completions, description="Succeeded pods out of desired completions."),
+        Column("Duration", _duration, description="How long the Job ran, or has been running."),
         AGE_COLUMN,
         *workload.TEMPLATE_COLUMNS,
     ),

@@ -58,7 +58,7 @@ CONFIG_MAP = Kind(
         columns.computed(
             "Data",
             lambda obj: len(obj.get("data") or ()) + len(obj.get("binaryData") or ()),
-            description="How many keys it has.",
+            description="Number of keys.",
         ),
         AGE_COLUMN,
     ),

@@ -215,17 +215,25 @@ EVENT = Kind(
     allow_create_on_update=True,
     dependents=Dependents.NONE,
     columns=(
-        Column("Last Seen", _last_seen, description="When it happened last."),
+        Column("Last Seen", _last_seen, description="Time since the event last occurred."),
         columns.text("Type", "type", description="Normal or Warning."),
         columns.text("Reason", "reason", description="What happened, in one word."),
-        columns.computed("Object", _object, description="What it happened to."),
-        columns.text("Subobject", "involvedObject", "fieldPath", priority=1, description="The part concerned."),
-        columns.computed("Source", _source, priority=1, description="Who says so."),
-        columns.computed(
-            "Message", lambda obj: columns.text_at(obj, "message").strip(), description="The same, at length."
+        columns.computed("Object", _object, description="The object that the event is about."),
+        columns.text(
+            "Subobject",
+            "involvedObject",
+            "fieldPath",
+            priority=1,
+            description="The part of the object that the event is about.",
         ),
-        Column("First Seen", _first_seen, priority=1, description="When it happened first."),
-        columns.computed("Count", _count, priority=1, description="How often."),
+        columns.computed("Source", _source, priority=1, description="The component that reported the event."),
+        columns.computed(
+            "Message",
+            lambda obj: columns.text_at(obj, "message").strip(),
+            description="Human-readable description of the event.",
+        ),
+        Column("First Seen", _first_seen, priority=1, description="Time since the event first occurred."),
+        columns.computed("Count", _count, priority=1, description="Number of times the event occurred."),
         Column("Name", lambda obj, _now: columns.text_at(obj, "metadata", "name"), priority=1, format="name"),
     ),
     fields={

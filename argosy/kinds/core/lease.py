@@ -67,7 +67,7 @@ LEASE = Kind(
     allow_create_on_update=True,
     unconditional_update=False,
     columns=(
-        columns.text("Holder", "spec", "holderIdentity", description="Who holds the lease."),
+        columns.text("Holder", "spec", "holderIdentity", description="Identity of the lease holder."),
         AGE_COLUMN,
     ),
 )

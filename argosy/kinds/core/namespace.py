@@ -99,7 +99,9 @@ NAMESPACE = Kind(
     deletion_counts=False,
     holds_deletion=has_finalizers,
     columns=(
-        columns.text("Status", "status", "phase", description="Active, or Terminating while it empties."),
+        columns.text(
+            "Status", "status", "phase", description="Active, or Terminating while its contents are deleted."
+        ),
         AGE_COLUMN,
     ),
     fields={

@@ -109,10 +109,10 @@ NODE = Kind(
     prepare_update=prepare_update,
     prepare_status_update=prepare_status_update,
     columns=(
-        columns.computed("Status", _status, description="Whether the node is ready and takes pods."),
+        columns.computed("Status", _status, description="Whether the node is ready and schedulable."),
         columns.computed("Roles", _roles, description="Roles named by its labels."),
         AGE_COLUMN,
-        columns.text("Version", "status", "nodeInfo", "kubeletVersion", description="The version of its agent."),
+        columns.text("Version", "status", "nodeInfo", "kubeletVersion", description="The kubelet version."),
         columns.computed("Internal-IP", lambda node: _address(node, "InternalIP"), priority=1),
         columns.computed("External-IP", lambda node: _address(node, "ExternalIP"), priority=1),
         _info("OS-Image", "osImage"),

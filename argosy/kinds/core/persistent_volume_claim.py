@@ -206,23 +206,23 @@ PERSISTENT_VOLUME_CLAIM = Kind(
     delete_returns_object=True,
     fields={storage.SELECTED_NODE_FIELD: storage.selected_node},
     columns=(
-        columns.computed("Status", phase, description="Whether it has a volume."),
-        columns.text("Volume", "spec", "volumeName", description="The volume that it has."),
+        columns.computed("Status", phase, description="Whether the PVC is bound to a volume."),
+        columns.text("Volume", "spec", "volumeName", description="The bound PersistentVolume."),
         columns.computed(
             "Capacity",
             lambda obj: _when_bound(obj, columns.text_at(obj, "status", "capacity", "storage") or "0"),
-            description="How much the volume holds.",
+            description="Storage capacity of the bound volume.",
         ),
         columns.computed(
             "Access Modes",
             lambda obj: _when_bound(obj, storage.short_modes(meta.status(obj).get("accessModes"))),
             description="How the volume can be mounted.",
         ),
-        columns.computed("StorageClass", storage.claim_class, description="The class that it asks for."),
+        columns.computed("StorageClass", storage.claim_class, description="The requested StorageClass."),
         columns.computed(
             "VolumeAttributesClass",
             _attributes_class,
-            description="The class of changeable attributes that it asks for.",
+            description="The requested VolumeAttributesClass.",
         ),
         AGE_COLUMN,
         columns.text(
@@ -231,7 +231,7 @@ PERSISTENT_VOLUME_CLAIM = Kind(
             "volumeMode",
             empty=columns.UNSET,
             priority=1,
-            description="A file system or a bare device.",
+            description="Filesystem or Block.",
         ),
     ),
 )

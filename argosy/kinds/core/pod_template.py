@@ -37,7 +37,7 @@ POD_TEMPLATE = Kind(
     columns=(
         columns.computed("Containers", lambda obj: columns.containers(columns.at(obj, "template", "spec"))),
         columns.computed("Images", lambda obj: columns.images(columns.at(obj, "template", "spec"))),
-        columns.computed("Pod Labels", _labels, description="Labels of the pods made from it."),
+        columns.computed("Pod Labels", _labels, description="Labels of the pods created from the template."),
     ),
     has_generation=True,
     delete_returns_object=True,

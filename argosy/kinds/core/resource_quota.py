@@ -79,8 +79,14 @@ RESOURCE_QUOTA = Kind(
     prepare_create=prepare_create,
     prepare_update=keep_status,
     columns=(
-        columns.computed("Request", lambda obj: _usage(obj, limits=False), description="Used of what is allowed."),
-        columns.computed("Limit", lambda obj: _usage(obj, limits=True), description="The same for limits."),
+        columns.computed(
+            "Request",
+            lambda obj: _usage(obj, limits=False),
+            description="Usage and quota for resource requests and object counts.",
+        ),
+        columns.computed(
+            "Limit", lambda obj: _usage(obj, limits=True), description="Usage and quota for resource limits."
+        ),
         AGE_COLUMN,
     ),
     delete_returns_object=True,

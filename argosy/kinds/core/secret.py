@@ -127,8 +127,8 @@ SECRET = Kind(
     warns_always=True,
     validate_update=validate_update,
     columns=(
-        columns.text("Type", "type", description="What the secret is for."),
-        columns.computed("Data", lambda obj: len(obj.get("data") or ()), description="How many keys it has."),
+        columns.text("Type", "type", description="Type of the Secret."),
+        columns.computed("Data", lambda obj: len(obj.get("data") or ()), description="Number of keys."),
         AGE_COLUMN,
     ),
     fields={"type": lambda obj: columns.text_at(obj, "type")},

@@ -220,16 +220,16 @@ SERVICE = Kind(
     prepare_create=prepare_create,
     prepare_update=prepare_update,
     columns=(
-        columns.text("Type", "spec", "type", description="How far the service reaches."),
-        columns.computed("Cluster-IP", _cluster_ip, description="Its address inside the cluster."),
-        columns.computed("External-IP", _external_ip, description="Its addresses outside."),
+        columns.text("Type", "spec", "type", description="How the Service is exposed."),
+        columns.computed("Cluster-IP", _cluster_ip, description="IP address of the Service inside the cluster."),
+        columns.computed("External-IP", _external_ip, description="External addresses of the Service."),
         columns.computed("Port(s)", _ports, description="Ports, with node ports after a colon."),
         AGE_COLUMN,
         columns.computed(
             "Selector",
             lambda obj: columns.labels(meta.spec(obj).get("selector")),
             priority=1,
-            description="Labels of its pods.",
+            description="Label selector for the pods.",
         ),
     ),
     fields={

@@ -189,7 +189,7 @@ RESOURCE_CLAIM = Kind(
     prepare_status_update=drop_released_devices,
     status_keeps_metadata=OWN_METADATA,
     columns=(
-        columns.computed("State", _state, description="Whether its devices are allocated, and to a pod."),
+        columns.computed("State", _state, description="Whether the claim is allocated and reserved for a pod."),
         AGE_COLUMN,
     ),
 )

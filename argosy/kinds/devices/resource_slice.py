@@ -116,9 +116,11 @@ RESOURCE_SLICE = Kind(
         "spec.driver": lambda obj: columns.text_at(obj, "spec", "driver"),
     },
     columns=(
-        columns.text("Node", "spec", "nodeName", description="The node, when it is one's."),
-        columns.text("Driver", "spec", "driver", description="Whose devices they are."),
-        columns.text("Pool", "spec", "pool", "name", description="What they are part of."),
+        columns.text(
+            "Node", "spec", "nodeName", description="The node that has the devices, if they are node-local."
+        ),
+        columns.text("Driver", "spec", "driver", description="The driver that publishes the devices."),
+        columns.text("Pool", "spec", "pool", "name", description="The pool that the devices belong to."),
         AGE_COLUMN,
     ),
 )

@@ -120,8 +120,8 @@ API_SERVICE = Kind(
     name_is_path_segment=True,
     unconditional_update=False,
     columns=(
-        columns.computed("Service", _service, description="Who serves the group and version."),
-        columns.computed("Available", _available, description="Whether it answers."),
+        columns.computed("Service", _service, description="The Service that serves the API group version."),
+        columns.computed("Available", _available, description="Whether the API is available."),
         AGE_COLUMN,
     ),
 )

@@ -201,18 +201,27 @@ FLOW_SCHEMA = Kind(
     has_generation=True,
     columns=(
         columns.text(
-            "PriorityLevel", "spec", "priorityLevelConfiguration", "name", description="Its priority level."
+            "PriorityLevel",
+            "spec",
+            "priorityLevelConfiguration",
+            "name",
+            description="The priority level of matching requests.",
         ),
-        columns.count("MatchingPrecedence", "spec", "matchingPrecedence", description="The lowest match counts."),
+        columns.count(
+            "MatchingPrecedence",
+            "spec",
+            "matchingPrecedence",
+            description="The matching FlowSchema with the lowest value applies.",
+        ),
         columns.text(
             "DistinguisherMethod",
             "spec",
             "distinguisherMethod",
             "type",
             empty=columns.NONE,
-            description="What its requests are told apart by.",
+            description="How requests are divided into flows.",
         ),
         AGE_COLUMN,
-        columns.computed("MissingPL", _dangling, description="Whether its priority level does not exist."),
+        columns.computed("MissingPL", _dangling, description="Whether the referenced priority level is missing."),
     ),
 )

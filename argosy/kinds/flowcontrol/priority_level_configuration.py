@@ -150,15 +150,23 @@ PRIORITY_LEVEL_CONFIGURATION = Kind(
     status_keeps_metadata=OWN_METADATA,
     has_generation=True,
     columns=(
-        columns.text("Type", "spec", "type", description="Whether it is limited at all."),
+        columns.text("Type", "spec", "type", description="Limited or Exempt."),
         _limit(
             "NominalConcurrencyShares",
             "nominalConcurrencyShares",
-            description="Its part of the requests that are answered at once.",
+            description="The level's share of the server's concurrency limit.",
         ),
-        _limit("Queues", "limitResponse", "queuing", "queues", description="How many queues it has."),
-        _limit("HandSize", "limitResponse", "queuing", "handSize", description="How many of them a flow may use."),
-        _limit("QueueLengthLimit", "limitResponse", "queuing", "queueLengthLimit", description="How long one gets."),
+        _limit("Queues", "limitResponse", "queuing", "queues", description="Number of queues."),
+        _limit(
+            "HandSize", "limitResponse", "queuing", "handSize", description="Number of queues that one flow may use."
+        ),
+        _limit(
+            "QueueLengthLimit",
+            "limitResponse",
+            "queuing",
+            "queueLengthLimit",
+            description="Maximum number of requests in a queue.",
+        ),
         AGE_COLUMN,
     ),
 )

@@ -211,13 +211,13 @@ INGRESS = Kind(
     prepare_update=keep_status,
     has_generation=True,
     columns=(
-        columns.computed("Class", lambda obj: class_of(obj) or columns.NONE, description="Whose it is to serve."),
-        columns.computed("Hosts", _hosts, description="Names that it is for."),
-        columns.computed("Address", _address, description="Where it is served."),
+        columns.computed("Class", lambda obj: class_of(obj) or columns.NONE, description="The IngressClass."),
+        columns.computed("Hosts", _hosts, description="Host names that the Ingress matches."),
+        columns.computed("Address", _address, description="Addresses at which the Ingress is served."),
         columns.computed(
             "Ports",
             lambda obj: "80, 443" if meta.spec(obj).get("tls") else "80",
-            description="Ports it is served on.",
+            description="Ports on which the Ingress is served.",
         ),
         AGE_COLUMN,
     ),
@@ -281,8 +281,8 @@ INGRESS_CLASS = Kind(
     validate_update=_validate_class_update,
     has_generation=True,
     columns=(
-        columns.text("Controller", "spec", "controller", description="Who serves its Ingresses."),
-        columns.computed("Parameters", _parameters, description="What configures it."),
+        columns.text("Controller", "spec", "controller", description="The controller that implements the class."),
+        columns.computed("Parameters", _parameters, description="Reference to the controller's configuration."),
         AGE_COLUMN,
     ),
 )

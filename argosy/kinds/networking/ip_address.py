@@ -91,5 +91,8 @@ IP_ADDRESS = Kind(
     name_validator=check_name,
     validate=validate,
     validate_update=validate_update,
-    columns=(columns.computed("ParentRef", _parent, description="Who has it."), AGE_COLUMN),
+    columns=(
+        columns.computed("ParentRef", _parent, description="The object that the address is allocated to."),
+        AGE_COLUMN,
+    ),
 )

@@ -140,7 +140,7 @@ NETWORK_POLICY = Kind(
         columns.computed(
             "Pod-Selector",
             lambda obj: columns.label_selector(meta.spec(obj).get("podSelector")),
-            description="The pods that it is for.",
+            description="Selector for the pods that the policy applies to.",
         ),
         AGE_COLUMN,
     ),

@@ -76,7 +76,7 @@ SERVICE_CIDR = Kind(
     prepare_update=keep_status,
     status_keeps_metadata=OWN_METADATA,
     columns=(
-        columns.computed("CIDRs", lambda obj: ",".join(cidrs(obj)), description="Its ranges, one a family."),
+        columns.computed("CIDRs", lambda obj: ",".join(cidrs(obj)), description="The CIDRs, one per IP family."),
         AGE_COLUMN,
     ),
 )

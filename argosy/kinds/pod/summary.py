@@ -135,19 +135,28 @@ def _gates(pod: JsonObject) -> str:
 
 
 COLUMNS = (
-    columns.computed("Ready", _ready, description="Containers that are ready, of all."),
+    columns.computed("Ready", _ready, description="Ready containers out of all containers."),
     columns.computed("Status", lambda pod: summarise(pod).reason, description="What the pod is doing, in one word."),
-    Column("Restarts", _restarts, description="How often its containers were restarted, and when last."),
+    Column("Restarts", _restarts, description="Number of container restarts, and time since the last."),
     AGE_COLUMN,
-    columns.computed("IP", _ip, priority=1, description="Its first address."),
-    columns.text("Node", "spec", "nodeName", empty=columns.NONE, priority=1, description="Where it runs."),
+    columns.computed("IP", _ip, priority=1, description="Primary IP address of the pod."),
+    columns.text(
+        "Node",
+        "spec",
+        "nodeName",
+        empty=columns.NONE,
+        priority=1,
+        description="The node that the pod is assigned to.",
+    ),
     columns.text(
         "Nominated Node",
         "status",
         "nominatedNodeName",
         empty=columns.NONE,
         priority=1,
-        description="Where it will run once others have left.",
+        description="The node that the pod is expected to run on after preemption.",
     ),
-    columns.computed("Readiness Gates", _gates, priority=1, description="Extra conditions that are true, of all."),
+    columns.computed(
+        "Readiness Gates", _gates, priority=1, description="Satisfied readiness gates out of all readiness gates."
+    ),
 )

@@ -87,7 +87,12 @@ POD_DISRUPTION_BUDGET = Kind(
     columns=(
         _amount("minAvailable"),
         _amount("maxUnavailable"),
-        columns.number("Allowed Disruptions", "status", "disruptionsAllowed", description="Evictions possible now."),
+        columns.number(
+            "Allowed Disruptions",
+            "status",
+            "disruptionsAllowed",
+            description="Number of evictions currently allowed.",
+        ),
         AGE_COLUMN,
     ),
     has_generation=True,

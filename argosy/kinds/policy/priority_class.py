@@ -71,13 +71,13 @@ PRIORITY_CLASS = Kind(
             "Global-Default",
             lambda obj: bool(obj.get("globalDefault")),
             kind="boolean",
-            description="Whether pods without a class get it.",
+            description="Whether this is the default for pods without a PriorityClass.",
         ),
         AGE_COLUMN,
         columns.text(
             "PreemptionPolicy",
             "preemptionPolicy",
-            description="Whether its pods push out lower ones.",
+            description="Whether pods of the class may preempt lower-priority pods.",
         ),
     ),
 )

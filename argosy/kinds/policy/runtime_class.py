@@ -61,7 +61,7 @@ RUNTIME_CLASS = Kind(
     allow_create_on_update=True,
     unconditional_update=False,
     columns=(
-        columns.text("Handler", "handler", description="The runtime's configuration that it stands for."),
+        columns.text("Handler", "handler", description="The container runtime handler to use."),
         AGE_COLUMN,
     ),
 )

@@ -142,12 +142,16 @@ CSI_DRIVER = Kind(
         _flag("AttachRequired", "attachRequired", "Whether its volumes are attached before they are mounted."),
         _flag("PodInfoOnMount", "podInfoOnMount", "Whether it is told of the pod."),
         _flag("StorageCapacity", "storageCapacity", "Whether the scheduler is to look at its capacity."),
-        columns.computed("TokenRequests", _audiences, description="Whom the tokens are for that it gets of pods."),
+        columns.computed(
+            "TokenRequests",
+            _audiences,
+            description="Audiences of the pod service account tokens that the driver receives.",
+        ),
         _flag("RequiresRepublish", "requiresRepublish", "Whether it is called again while a volume is mounted."),
         columns.computed(
             "Modes",
             lambda obj: columns.join(meta.spec(obj).get("volumeLifecycleModes") or ()),
-            description="The kinds of volumes that it has.",
+            description="Volume lifecycle modes that the driver supports.",
         ),
         AGE_COLUMN,
     ),

@@ -97,13 +97,15 @@ STORAGE_CLASS = Kind(
     validate_update=validate_update,
     columns=(
         Column(NAME_COLUMN.name, lambda obj, _now: _name(obj), format="name", description=NAME_COLUMN.description),
-        columns.text("Provisioner", "provisioner", description="Who makes its volumes."),
-        columns.text("ReclaimPolicy", "reclaimPolicy", description="What becomes of them when their claim is gone."),
-        columns.text("VolumeBindingMode", "volumeBindingMode", description="When a claim gets one."),
+        columns.text("Provisioner", "provisioner", description="The provisioner that creates the volumes."),
+        columns.text(
+            "ReclaimPolicy", "reclaimPolicy", description="What happens to a volume when its PVC is deleted."
+        ),
+        columns.text("VolumeBindingMode", "volumeBindingMode", description="When a PVC is provisioned and bound."),
         columns.computed(
             "AllowVolumeExpansion",
             lambda obj: bool(obj.get("allowVolumeExpansion")),
-            description="Whether they can grow.",
+            description="Whether volumes can be expanded.",
         ),
         AGE_COLUMN,
     ),

@@ -86,15 +86,16 @@ VOLUME_ATTACHMENT = Kind(
     unconditional_update=False,
     columns=(
         replace(
-            columns.text("Attacher", "spec", "attacher", description="The driver that attaches it."), format="name"
+            columns.text("Attacher", "spec", "attacher", description="The driver that attaches the volume."),
+            format="name",
         ),
-        columns.text("PV", "spec", "source", "persistentVolumeName", description="The volume."),
-        columns.text("Node", "spec", "nodeName", description="The node."),
+        columns.text("PV", "spec", "source", "persistentVolumeName", description="The PersistentVolume to attach."),
+        columns.text("Node", "spec", "nodeName", description="The node to attach the volume to."),
         columns.computed(
             "Attached",
             lambda obj: bool(meta.status(obj).get("attached")),
             kind="boolean",
-            description="Whether it is attached.",
+            description="Whether the volume is attached.",
         ),
         AGE_COLUMN,
     ),

@@ -36,5 +36,8 @@ VOLUME_ATTRIBUTES_CLASS = Kind(
     short_names=("vac",),
     validate=validate,
     validate_update=validate_update,
-    columns=(columns.text("DriverName", "driverName", description="The driver that knows it."), AGE_COLUMN),
+    columns=(
+        columns.text("DriverName", "driverName", description="The CSI driver that the class applies to."),
+        AGE_COLUMN,
+    ),
 )

@@ -118,19 +118,21 @@ class ServedRequests:
                 codes | self.codes,
                 labels,
             ),
-            histogram(name, "Time to answer, without the wait for a seat", self.seconds),
-            histogram("apiserver_request_body_size_bytes", "Sizes of requests' bodies", self.bodies),
+            histogram(name, "Request latency, excluding time queued by priority and fairness", self.seconds),
+            histogram("apiserver_request_body_size_bytes", "Request body size in bytes", self.bodies),
             histogram(
-                "apiserver_request_filter_duration_seconds", "Time of what comes before the verb", self.filters
+                "apiserver_request_filter_duration_seconds",
+                "Time spent in request filters before the handler",
+                self.filters,
             ),
             family(
                 "counter", "apiserver_watch_events_total", "Events sent to watches", events.counts(), events.labels
             ),
-            histogram("apiserver_watch_events_sizes", "Their sizes, in bytes", events),
+            histogram("apiserver_watch_events_sizes", "Watch event size in bytes", events),
             family(
                 "counter",
                 "apiserver_request_terminations_total",
-                "Requests refused as too many were being answered, or as an aggregated API was away",
+                "Requests rejected because of overload or an unavailable aggregated API",
                 self.refused,
                 labels,
             ),
@@ -153,7 +155,7 @@ def bookmarks(feeder: Feeder) -> Iterator[Lines]:
     """Yield the count of etcd bookmarks. One etcd watch feeds all resources, so the resource label is empty."""
     from argosy.daemon.exposition import family
 
-    about = "Progress notifications of the store"
+    about = "Progress notifications received from etcd"
     yield family("counter", "etcd_bookmark_total", about, {("", ""): feeder.bookmarks}, ("group", "resource"))
 
 
@@ -161,7 +163,7 @@ def _waits(flows: FlowControl) -> Lines:
     from argosy.daemon.exposition import head, histogram
 
     name = "apiserver_flowcontrol_request_wait_duration_seconds"
-    lines = head(name, "histogram", "Time in a queue, of requests at levels that have queues")
+    lines = head(name, "histogram", "Time that requests waited, at priority levels that have queues")
     for schema in flows.schemas:
         lines += histogram(name, "", schema.waits, {"flow_schema": schema.name})[2:]
     return lines

@@ -48,20 +48,22 @@ def _source(**fields: str) -> JsonObject:
     one, other = fields
     record = _record(**{name: _immutable(name, description) for name, description in fields.items()})
     either = {f"exactly one of {one} and {other} must be set": f"has(self.{one}) != has(self.{other})"}
-    return _about(_checked(record, _kept(one, other) | either), "Where the data come from.")
+    return _about(_checked(record, _kept(one, other) | either), "The source of the snapshot.")
 
 
-_POLICY: Final = _about({**_TEXT, "enum": ["Delete", "Retain"]}, "Whether the data go with the VolumeSnapshot.")
-_DRIVER: Final = _about(_TEXT, "The driver that takes and keeps the snapshot.")
-_READY: Final = _about({"type": "boolean"}, "Whether a claim can be filled from it.")
-_ERROR: Final = _about(_record(message=_TEXT, time=_TIME), "What went wrong last; it is tried again.")
-_SIZE: Final = "The least that a claim must ask for to be filled from it."
+_POLICY: Final = _about(
+    {**_TEXT, "enum": ["Delete", "Retain"]}, "Whether the stored snapshot is deleted with the VolumeSnapshot."
+)
+_DRIVER: Final = _about(_TEXT, "The CSI driver that creates and stores the snapshot.")
+_READY: Final = _about({"type": "boolean"}, "Whether a PVC can be restored from the snapshot.")
+_ERROR: Final = _about(_record(message=_TEXT, time=_TIME), "The most recent error. The operation is retried.")
+_SIZE: Final = "The minimum size of a PVC restored from the snapshot."
 _REFERENCE: Final = _checked(
     {
         **_record(
             **dict.fromkeys(("apiVersion", "fieldPath", "kind", "name", "namespace", "resourceVersion", "uid"), _TEXT)
         ),
-        "description": "The VolumeSnapshot that has it, or is to get it.",
+        "description": "The VolumeSnapshot that this content is, or will be, bound to.",
         "x-kubernetes-map-type": "atomic",
     },
     {
@@ -103,21 +105,21 @@ _SNAPSHOT: Final = _record(
     spec=_record(
         "source",
         source=_source(
-            volumeSnapshotContentName="A VolumeSnapshotContent that exists already.",
-            persistentVolumeClaimName="The claim to take a snapshot of, in the same namespace.",
+            volumeSnapshotContentName="Name of an existing VolumeSnapshotContent.",
+            persistentVolumeClaimName="The PVC to snapshot, in the same namespace.",
         ),
         volumeSnapshotClassName=_checked(
-            _about(_TEXT, "Without one, the default class of the claim's driver."),
+            _about(_TEXT, "Defaults to the default class of the PVC's driver."),
             {"volumeSnapshotClassName must not be the empty string when set": "size(self) > 0"},
         ),
     ),
     status=_record(
-        boundVolumeSnapshotContentName=_about(_TEXT, "The VolumeSnapshotContent that stands for its data."),
-        creationTime=_about(_TIME, "When it was taken."),
+        boundVolumeSnapshotContentName=_about(_TEXT, "The VolumeSnapshotContent that the snapshot is bound to."),
+        creationTime=_about(_TIME, "When the snapshot was taken."),
         error=_ERROR,
         readyToUse=_READY,
         restoreSize=_about(_QUANTITY, _SIZE),
-        volumeGroupSnapshotName=_about(_TEXT, "The VolumeGroupSnapshot that it is a part of."),
+        volumeGroupSnapshotName=_about(_TEXT, "The VolumeGroupSnapshot that the snapshot belongs to."),
     ),
 )
 _CONTENT: Final = _record(
@@ -128,35 +130,35 @@ _CONTENT: Final = _record(
             deletionPolicy=_POLICY,
             driver=_DRIVER,
             source=_source(
-                volumeHandle="The volume to take a snapshot of, as its driver calls it.",
-                snapshotHandle="A snapshot that the driver has already.",
+                volumeHandle="The CSI handle of the volume to snapshot.",
+                snapshotHandle="The CSI handle of an existing snapshot.",
             ),
-            sourceVolumeMode=_immutable("sourceVolumeMode", "Filesystem or Block, as its volume was."),
-            volumeSnapshotClassName=_about(_TEXT, "The class that it was made by."),
+            sourceVolumeMode=_immutable("sourceVolumeMode", "Mode of the source volume: Filesystem or Block."),
+            volumeSnapshotClassName=_about(_TEXT, "The VolumeSnapshotClass used to create the snapshot."),
             volumeSnapshotRef=_REFERENCE,
         ),
         _kept("sourceVolumeMode"),
     ),
     status=_record(
-        creationTime=_about(_NUMBER, "When it was taken, in nanoseconds since 1970."),
+        creationTime=_about(_NUMBER, "When the snapshot was taken, in nanoseconds since 1970."),
         error=_ERROR,
         readyToUse=_READY,
         restoreSize=_about({**_NUMBER, "minimum": 0}, _SIZE),
-        snapshotHandle=_about(_TEXT, "What its driver calls it."),
-        volumeGroupSnapshotHandle=_about(_TEXT, "What its driver calls the group that it is a part of."),
+        snapshotHandle=_about(_TEXT, "The CSI handle of the snapshot."),
+        volumeGroupSnapshotHandle=_about(_TEXT, "The CSI handle of the group snapshot that it belongs to."),
     ),
 )
 _CLASS: Final = _record(
     *("deletionPolicy", "driver"),
     deletionPolicy=_POLICY,
     driver=_DRIVER,
-    parameters=_about({"type": "object", "additionalProperties": _TEXT}, "Passed on to the driver."),
+    parameters=_about({"type": "object", "additionalProperties": _TEXT}, "Parameters passed to the CSI driver."),
 )
 
 ALL: Final = (
     _definition(
         *("VolumeSnapshot", snapshots.SNAPSHOTS, ["vs"]),
-        _about(_SNAPSHOT, "A namespace's snapshot of one of its claims."),
+        _about(_SNAPSHOT, "A user's request for a snapshot of a PVC."),
         {
             "ReadyToUse": ("boolean", ".status.readyToUse"),
             "SourcePVC": ("string", ".spec.source.persistentVolumeClaimName"),
@@ -169,7 +171,7 @@ ALL: Final = (
     ),
     _definition(
         *("VolumeSnapshotContent", snapshots.CONTENTS, ["vsc", "vscs"]),
-        _about(_CONTENT, "A snapshot as its driver keeps it: to a VolumeSnapshot what a volume is to a claim."),
+        _about(_CONTENT, "A snapshot in the storage system. It relates to a VolumeSnapshot as a PV does to a PVC."),
         {
             "ReadyToUse": ("boolean", ".status.readyToUse"),
             "RestoreSize": ("integer", ".status.restoreSize"),
@@ -182,7 +184,7 @@ ALL: Final = (
     ),
     _definition(
         *("VolumeSnapshotClass", snapshots.CLASSES, ["vsclass", "vsclasses"]),
-        _about(_CLASS, "Which driver takes snapshots, and how."),
+        _about(_CLASS, "The CSI driver and parameters used to take snapshots."),
         {"Driver": ("string", ".driver"), "DeletionPolicy": ("string", ".deletionPolicy")},
     ),
 )

@@ -41,10 +41,10 @@ class AttachMetrics:
             totals[_plugin(meta.spec(attachment).get("attacher", "")), "actual_state_of_world"] += 1
         about = "Attachable volumes that pods use"
         yield family("gauge", "storage_count_attachable_volumes_in_use", about, in_use, ("node", "volume_plugin"))
-        about = "Volumes that are to be attached, and that are"
+        about = "Volumes in the desired and actual attachment state"
         yield family("gauge", "attachdetach_controller_total_volumes", about, totals, ("plugin_name", "state"))
         name = "attach_detach_controller_attachdetach_controller_forced_detaches"
-        yield family("counter", name, "Volumes detached from nodes that still used them", self.forced, ("reason",))
-        about = "Seconds that attaching and detaching took"
+        yield family("counter", name, "Volumes force-detached while still in use", self.forced, ("reason",))
+        about = "Duration of attach and detach operations in seconds"
         further = {"migrated": "false", "status": "success"}
         yield histogram("storage_operation_duration_seconds", about, self._took, further)

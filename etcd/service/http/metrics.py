@@ -50,39 +50,37 @@ def _server(store: Store) -> Iterator[Lines]:
     leader = store.leader_id()
     minor = VERSION.rpartition(".")[0]
     yield _named("etcd_server_version", "server_version", VERSION, "Which version of etcd's API is served")
-    yield _named("etcd_cluster_version", "cluster_version", minor, "As etcd_server_version")
+    yield _named("etcd_cluster_version", "cluster_version", minor, "Same as etcd_server_version")
     yield _named("etcd_server_id", "server_id", f"{machine.member_id:x}", "This member's ID in hexadecimal")
-    yield _gauge("etcd_server_has_leader", "Whether this member knows a leader", bool(leader))
-    yield _gauge("etcd_server_is_leader", "Whether this member leads", leader == machine.member_id)
-    changes = "How often this member saw a new leader"
+    yield _gauge("etcd_server_has_leader", "Whether this member has a leader", bool(leader))
+    yield _gauge("etcd_server_is_leader", "Whether this member is the leader", leader == machine.member_id)
+    changes = "Number of leader changes seen by this member"
     yield family("counter", "etcd_server_leader_changes_seen_total", changes, store.leader_changes)
     yield _gauge("etcd_server_proposals_committed_total", "Index of the last committed log entry", committed)
     yield _gauge("etcd_server_proposals_applied_total", "Index of the last applied log entry", applied)
     writes = [store.calls.unary.get(name, ServedMethod()) for name in WRITES]
     pending = sum(method.started - method.up_to_bounds()[-1] for method in writes)
-    yield _gauge("etcd_server_proposals_pending", "Clients' writes that are not applied yet", pending)
+    yield _gauge("etcd_server_proposals_pending", "Client writes not yet applied", pending)
     failed = sum(method.handled(code) for method in writes for code in UNPROPOSED)
-    about = "Clients' writes that did not get through, or not in time"
+    about = "Client writes that failed to be proposed or timed out"
     yield family("counter", "etcd_server_proposals_failed_total", about, failed)
 
 
 def _disk(store: Store) -> Iterator[Lines]:
     history, hub = store.machine.history, store.hub
     if store.sync_times is not None:
-        about = "Time to write some of the log to disk"
+        about = "Latency of syncing the write-ahead log to disk"
         yield histogram("etcd_disk_wal_fsync_duration_seconds", about, store.sync_times.syncs)
-        about = (
-            "Time until writes are on disk, with their wait for it; the log has them, and there is no other backend"
-        )
+        about = "Time until writes are durable in the log, including queueing; there is no separate backend"
         yield histogram("etcd_disk_backend_commit_duration_seconds", about, store.sync_times.commits)
     size, quota = history.size_bytes, store.limits.quota_bytes
-    yield _gauge("etcd_server_quota_backend_bytes", "Size above which writes are refused", quota)
+    yield _gauge("etcd_server_quota_backend_bytes", "Size above which writes are rejected", quota)
     yield _gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the data directory", store.disk_bytes() or size)
     yield _gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Size of all versions of all keys", size)
     yield _gauge("etcd_debugging_mvcc_keys_total", "Keys", len(history.current))
-    yield _gauge("etcd_debugging_mvcc_current_revision", "The store's revision", history.revision)
+    yield _gauge("etcd_debugging_mvcc_current_revision", "The current revision", history.revision)
     yield _gauge("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction", history.compacted)
-    yield _gauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watches", len(hub.streams))
+    yield _gauge("etcd_debugging_mvcc_watch_stream_total", "Number of watch streams", len(hub.streams))
     watchers = sum(stream.watchers for stream in hub.streams)
     yield _gauge("etcd_debugging_mvcc_watcher_total", "Watches", watchers)
 
@@ -96,10 +94,10 @@ def _peers(store: Store) -> Iterator[Lines]:
     failures = {(member,): each.failures for member, each in traffic.items()}
     name = "etcd_network_peer"
     yield family("counter", f"{name}_sent_bytes_total", "Bytes sent to other members", sent, ("To",))
-    yield family("counter", f"{name}_received_bytes_total", "Bytes received from them", received, ("From",))
-    about = "Messages to other members that no link could take"
+    yield family("counter", f"{name}_received_bytes_total", "Bytes received from other members", received, ("From",))
+    about = "Messages that could not be sent to other members"
     yield family("counter", f"{name}_sent_failures_total", about, failures, ("To",))
-    about = "Time to another member's answer to a question that costs it nothing"
+    about = "Round-trip time to other members"
     yield histogram(f"{name}_round_trip_time_seconds", about, store.peer_metrics.round_trips)
 
 
@@ -110,24 +108,24 @@ def _calls(store: Store) -> Iterator[Lines]:
     both = [*unary, *stream]
     name = "grpc_server"
     started = {labels: method.started for labels, method in both}
-    yield family("counter", f"{name}_started_total", "Calls that began", started, METHOD)
+    yield family("counter", f"{name}_started_total", "RPCs started", started, METHOD)
     yield _handled(both)
     received = started | {labels: method.received for labels, method in stream}
-    yield family("counter", f"{name}_msg_received_total", "Messages of clients", received, METHOD)
+    yield family("counter", f"{name}_msg_received_total", "Messages received from clients", received, METHOD)
     sent = {labels: method.handled(Code.OK) for labels, method in unary}
     sent |= {labels: method.sent for labels, method in stream}
-    yield family("counter", f"{name}_msg_sent_total", "Messages to clients", sent, METHOD)
-    yield histogram(f"{name}_handling_seconds", "Time from a call's beginning to its end", _Times(both))
+    yield family("counter", f"{name}_msg_sent_total", "Messages sent to clients", sent, METHOD)
+    yield histogram(f"{name}_handling_seconds", "RPC latency in seconds", _Times(both))
     name = "etcd_network_client_grpc"
     total = sum(method.received_bytes for _, method in both)
-    yield family("counter", f"{name}_received_bytes_total", "Bytes of clients' messages", total)
+    yield family("counter", f"{name}_received_bytes_total", "Bytes received from clients", total)
     total = sum(method.sent_bytes for _, method in both)
-    yield family("counter", f"{name}_sent_bytes_total", "Bytes of messages to clients", total)
+    yield family("counter", f"{name}_sent_bytes_total", "Bytes sent to clients", total)
 
 
 def _handled(methods: list[tuple[tuple[str, ...], ServedMethod]]) -> Lines:
     """Render `grpc_server_handled_total`, the largest metric. Labels are cached, as rendering blocks clients."""
-    lines = head(HANDLED, "counter", "Calls that ended, by how")
+    lines = head(HANDLED, "counter", "RPCs completed, by status code")
     for labels, method in methods:
         lines += [f"{each} {method.handled(code)}" for code, each in _endings(labels)]
     return lines

@@ -77,20 +77,22 @@ class AdmissionMetrics:
 
         name, call = "apiserver_admission_", ("name", "type", "operation")
         yield histogram(
-            f"{name}step_admission_duration_seconds", "Time of all that mutates, or validates", self.steps
+            f"{name}step_admission_duration_seconds",
+            "Latency of the mutating or validating admission step",
+            self.steps,
         )
-        yield histogram(f"{name}webhook_admission_duration_seconds", "Time of a webhook's call", self._webhooks)
+        yield histogram(f"{name}webhook_admission_duration_seconds", "Admission webhook latency", self._webhooks)
         for suffix, about, counts, labels in (
-            ("request_total", "Calls of webhooks", self._requests, (*call, "code", "rejected")),
+            ("request_total", "Admission webhook calls", self._requests, (*call, "code", "rejected")),
             (
                 "rejection_count",
-                "Calls that ended a request",
+                "Webhook calls that rejected a request",
                 self._rejections,
                 (*call, "error_type", "rejection_code"),
             ),
-            ("fail_open_count", "Calls whose failure was ignored", self._failed_open, ("name", "type")),
+            ("fail_open_count", "Webhook calls that failed open", self._failed_open, ("name", "type")),
         ):
             yield family("counter", f"{name}webhook_{suffix}", about, counts, labels)
         name, checks = "apiserver_validating_admission_policy_check_", self._checks
-        yield family("counter", f"{name}total", "Checks that were not passed", checks.counts(), checks.labels)
-        yield histogram(f"{name}duration_seconds", "Time of checks that were not passed", checks)
+        yield family("counter", f"{name}total", "Policy checks that failed", checks.counts(), checks.labels)
+        yield histogram(f"{name}duration_seconds", "Latency of policy checks that failed", checks)

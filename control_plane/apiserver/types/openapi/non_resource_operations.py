@@ -20,7 +20,13 @@ def of_server(group_versions: Iterable[tuple[str, str]]) -> Iterator[PathOperati
         tag = tag_of(*pair)
         yield _discovery(group_path(*pair), f"get{id_part(tag)}APIResources", tag, "the resources", "APIResourceList")
     yield PathOperation(
-        "/version/", "get", "getCodeVersion", "version", "get the release", result=VERSION_INFO, produces=(JSON,)
+        "/version/",
+        "get",
+        "getCodeVersion",
+        "version",
+        "get the server version",
+        result=VERSION_INFO,
+        produces=(JSON,),
     )
     yield _issuer("/.well-known/openid-configuration/", "Configuration", "WellKnown", "the configuration", JSON)
     yield _issuer("/openid/v1/jwks/", "Keyset", "openid", "the public keys", "application/jwk-set+json")

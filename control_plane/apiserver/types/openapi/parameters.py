@@ -8,51 +8,53 @@ from typing import Final
 from argosy.objects.types import JsonObject
 
 _BOOLEANS: Final = {
-    "allowWatchBookmarks": "Lets a watch send bookmarks, which tell of its progress while nothing changes.",
-    "follow": "Keep sending what the container logs.",
-    "force": "Take fields over that others own. Only for server-side apply.",
-    "ignoreStoreReadErrorWithClusterBreakingPotential": "Not supported: true is refused.",
-    "insecureSkipTLSVerifyBackend": "Take the log from a node whose serving certificate cannot be verified.",
-    "orphanDependents": "Deprecated: use propagationPolicy. Whether to leave dependents without their owner.",
-    "previous": "The log of the container before its last restart.",
-    "sendInitialEvents": "Begin a watch with the present objects, and mark their end by a bookmark. "
-    "Needs resourceVersionMatch=NotOlderThan.",
-    "stderr": "Whether to pass on standard error.",
-    "stdin": "Whether to pass on standard input.",
-    "stdout": "Whether to pass on standard output.",
-    "timestamps": "Begin each line with the time of its writing, RFC 3339.",
-    "tty": "Whether the command gets a terminal.",
+    "allowWatchBookmarks": "Allow bookmark events, which report a watch's progress while nothing changes.",
+    "follow": "Stream the container's log as it is written.",
+    "force": "Take ownership of conflicting fields from other managers. Only for server-side apply.",
+    "ignoreStoreReadErrorWithClusterBreakingPotential": "Not supported: true is rejected.",
+    "insecureSkipTLSVerifyBackend": "Skip verification of the kubelet's serving certificate when fetching the log.",
+    "orphanDependents": "Deprecated: use propagationPolicy. Whether to orphan the object's dependents.",
+    "previous": "Return the log of the container's previous instance.",
+    "sendInitialEvents": "Start a watch with events for the existing objects, followed by a bookmark. Requires "
+    "resourceVersionMatch=NotOlderThan.",
+    "stderr": "Whether to stream standard error.",
+    "stdin": "Whether to stream standard input.",
+    "stdout": "Whether to stream standard output.",
+    "timestamps": "Prefix each line with an RFC 3339 timestamp.",
+    "tty": "Whether to allocate a TTY for the command.",
     "watch": "Stream the changes after resourceVersion instead of listing.",
 }
 _INTEGERS: Final = {
-    "gracePeriodSeconds": "Seconds that the object gets before it is gone; 0 is at once, none is the kind's default.",
-    "limit": "At most so many objects; metadata.continue of the answer then leads to the rest of the same state.",
-    "limitBytes": "About so many bytes of the log.",
+    "gracePeriodSeconds": "Grace period in seconds before the object is deleted. 0 deletes immediately; if unset, "
+    "the kind's default applies.",
+    "limit": "Maximum number of objects to return. Use metadata.continue of the response to get the "
+    "rest of the same snapshot.",
+    "limitBytes": "Approximate maximum number of log bytes to return.",
     "ports": "The ports to forward; needed with WebSocket.",
-    "sinceSeconds": "Only what was logged in the last seconds.",
-    "tailLines": "Only so many lines from the end of the log.",
-    "timeoutSeconds": "When a list is given up, or a watch ended.",
+    "sinceSeconds": "Return only the log of the last N seconds.",
+    "tailLines": "Return only the last N lines of the log.",
+    "timeoutSeconds": "Timeout of the list or watch, in seconds.",
 }
 _STRINGS: Final = {
-    "command": "The command and, repeated, its arguments; no shell reads them.",
-    "container": "The container's name; may be left out where the pod has one.",
-    "continue": "metadata.continue of the page before. Answered with 410 once that state is compacted, and "
-    "another token, which goes on in the present state.",
-    "dryRun": "All: do everything but store the result.",
-    "fieldManager": "Who is to own the changed fields in metadata.managedFields; up to 128 printable characters. "
-    "Server-side apply needs it.",
-    "fieldSelector": "Only objects with these values of fields, such as metadata.name=a.",
-    "fieldValidation": "What becomes of unknown and repeated fields: Ignore drops them, Warn (the default) drops "
-    "them with a warning, Strict refuses the request.",
-    "labelSelector": "Only objects with these labels, such as app=web,tier!=cache.",
-    "path": "The path to ask for behind the proxy.",
-    "pretty": "true: indent the answer.",
-    "propagationPolicy": "What becomes of dependents: Orphan leaves them, Background deletes them after the object, "
-    "Foreground before it.",
-    "resourceVersion": "The state to answer from or to watch from; resourceVersionMatch says how exactly.",
-    "resourceVersionMatch": "How resourceVersion is meant: Exact or NotOlderThan.",
-    "shardSelector": "Without effect, as upstream without the feature gate ShardedListAndWatch.",
-    "stream": "Which of the container's streams: All (the default), Stdout or Stderr.",
+    "command": "The command and its arguments, one per repeated parameter. Not run in a shell.",
+    "container": "The container's name. Optional if the pod has only one container.",
+    "continue": "The metadata.continue token of the previous page. If that snapshot has been compacted, "
+    "the response is 410 with a new token that continues from the current state.",
+    "dryRun": "If All, process the request without persisting the result.",
+    "fieldManager": "The manager that owns the changed fields in metadata.managedFields; up to 128 printable "
+    "characters. Required for server-side apply.",
+    "fieldSelector": "Select objects by field values, such as metadata.name=a.",
+    "fieldValidation": "How to handle unknown and duplicate fields: Ignore drops them, Warn (the default) drops "
+    "them with a warning, Strict rejects the request.",
+    "labelSelector": "Select objects by labels, such as app=web,tier!=cache.",
+    "path": "The URL path to request through the proxy.",
+    "pretty": "If true, pretty-print the response.",
+    "propagationPolicy": "How dependents are garbage-collected: Orphan leaves them, Background deletes them after "
+    "the object, Foreground before it.",
+    "resourceVersion": "The resource version to read at or to watch from. See resourceVersionMatch.",
+    "resourceVersionMatch": "How resourceVersion is applied: Exact or NotOlderThan.",
+    "shardSelector": "Ignored, as it is upstream without the ShardedListAndWatch feature gate.",
+    "stream": "The container's log stream to return: All (the default), Stdout or Stderr.",
 }
 
 QUERY: Final = {
@@ -87,7 +89,7 @@ OF_SUBRESOURCE: Final[dict[str, tuple[str, ...]]] = {
 """The query parameters that each subresource takes in addition to those of its verb."""
 _IN_PATH: Final = {
     "name": "The object's name.",
-    "namespace": "The namespace, which names and rights are bound to.",
+    "namespace": "The namespace, which scopes object names and authorization.",
     "path": _STRINGS["path"],
 }
 

@@ -204,7 +204,7 @@ ALL: Final = (
     ),
     schema.definition(
         "ListenerSet",
-        "Further listeners for a Gateway that allows them.",
+        "Additional listeners for a Gateway that allows them.",
         record("parentRef", "listeners", parentRef=schema.reference(GROUP, "Gateway"), listeners=_LISTENERS),
         schema.pending_status("Accepted", "Programmed", listeners=_LISTENER_STATUSES),
         [condition_column("Accepted"), condition_column("Programmed"), AGE],

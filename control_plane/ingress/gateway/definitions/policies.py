@@ -51,7 +51,7 @@ _TARGETS: Final = schema.references_by_section(
 ALL: Final = (
     schema.definition(
         "ReferenceGrant",
-        "Lets objects of other namespaces refer to objects of this one.",
+        "Allows objects in other namespaces to reference objects in this one.",
         record("from", "to", **{"from": array(_FROM, 16, 1)}, to=array(_TO, 16, 1)),
         None,
         short="refgrant",
@@ -59,7 +59,7 @@ ALL: Final = (
     ),
     schema.definition(
         "BackendTLSPolicy",
-        "Has Gateways speak TLS to the pods of a Service, and says whom they trust there.",
+        "Configures TLS from Gateways to the pods of a Service, and how their certificates are verified.",
         record("targetRefs", "validation", targetRefs=_TARGETS, validation=_VALIDATION, options=schema.OPTIONS),
         schema.status_by_controller("ancestors", "ancestorRef", 16),
         short="btlspolicy",

@@ -266,23 +266,23 @@ def _route(kind: str, about: str, *required: str, **spec: JsonObject) -> JsonObj
 ALL: Final = (
     _route(
         "HTTPRoute",
-        "Leads HTTP requests to Services, by host, path, method, headers and query.",
+        "Routes HTTP requests to Services, by host, path, method, headers and query.",
         hostnames=_HOSTNAMES,
         rules=default(_rules(_HTTP_RULE, 1), [{"matches": [{"path": _ROOT}]}]),
     ),
     _route(
         "GRPCRoute",
-        "Leads gRPC calls to Services, by host, service, method and headers.",
+        "Routes gRPC calls to Services, by host, service, method and headers.",
         hostnames=_HOSTNAMES,
         rules=_rules(_GRPC_RULE, None),
     ),
     _route(
         "TLSRoute",
-        "Leads TLS connections to Services, by the name that the client asks for.",
+        "Routes TLS connections to Services, by SNI host name.",
         *("hostnames", "rules"),
         hostnames=_SERVER_NAMES,
         rules=_ONE_RULE,
     ),
-    _route("TCPRoute", "Leads the connections of a listener to Services.", "rules", rules=_ONE_RULE),
-    _route("UDPRoute", "Leads the datagrams of a listener to Services.", "rules", rules=_ONE_RULE),
+    _route("TCPRoute", "Routes TCP connections to Services.", "rules", rules=_ONE_RULE),
+    _route("UDPRoute", "Routes UDP datagrams to Services.", "rules", rules=_ONE_RULE),
 )

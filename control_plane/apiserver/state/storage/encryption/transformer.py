@@ -233,8 +233,8 @@ class Transformer:
         if self._text is None:
             return
         name, by = "apiserver_encryption_config_controller_", ("status",)
-        yield family("counter", f"{name}automatic_reloads_total", "Tries to take a changed file", self._reloads, by)
-        about = "When the last such try was"
+        yield family("counter", f"{name}automatic_reloads_total", "Encryption config reloads", self._reloads, by)
+        about = "Time of the last encryption config reload attempt"
         yield family("gauge", f"{name}automatic_reload_last_timestamp_seconds", about, self._reloaded_at, by)
         digest = f"sha256:{hashlib.sha256(self._text.encode()).hexdigest()}"
-        yield family("gauge", f"{name}last_config_info", "The file that is in force", {(digest,): 1}, ("hash",))
+        yield family("gauge", f"{name}last_config_info", "Hash of the active config", {(digest,): 1}, ("hash",))
