@@ -1,1 +1,1 @@
-"""The API of a cluster without nodes, in one process that anybody may start: what `argosy up --api-only` runs."""
+"""The control plane of a cluster without nodes, in one unprivileged process. `argosy up --api-only` runs it."""

@@ -1,7 +1,8 @@
-"""`python -m argosy.api_only --name NAME`: the whole control plane of a cluster without nodes, until SIGTERM.
+"""`python -m argosy.api_only --name NAME` runs the control plane of a cluster without nodes until SIGTERM.
 
-`argosy.deploy.lifecycle.api_only` starts it, with a socket as its standard input and output. There it gets what the
-API listens on once configuration and certificates are on disk, and says when that answers.
+`argosy.deploy.lifecycle.api_only` starts it with a socket as its standard input and output. Over that socket it
+receives the API's listening socket, once the configuration and certificates are on disk, and reports when the API is
+ready.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ def main() -> None:
     with socket.socket(fileno=os.dup(0)) as link:
         listening = socket.recv_fds(link, 16, 1)[1]
     if not listening:
-        return  # whoever started it gave up
+        return  # The parent process gave up.
     from argosy.host import real_host
     from argosy.wire.http2.network import Http2Network
 
@@ -81,12 +82,12 @@ async def _serve(layout: Layout, control_plane: ControlPlane, renewing: Coroutin
 
 
 async def _say_ready(control_plane: ControlPlane) -> None:
-    """To whoever waits, if that was not interrupted."""
+    """Report readiness to the parent process, if it is still waiting."""
     await control_plane.ready.wait()
     with contextlib.suppress(BrokenPipeError):
         os.write(1, READY)
     for number in (0, 1):
-        os.dup2(2, number)  # the last ends of that socket
+        os.dup2(2, number)  # Close the last descriptors of the parent's socket.
 
 
 if __name__ == "__main__":

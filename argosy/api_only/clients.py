@@ -1,6 +1,6 @@
-"""The parts that are clients of the API: controllers, scheduler, hollow nodes. Each runs until it is cancelled.
+"""Runs the components that are API clients (controllers, scheduler, hollow nodes), each until it is cancelled.
 
-They are loaded by a thread, while the API answers already.
+Their modules are imported in a thread, while the API is already serving.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ if TYPE_CHECKING:
 
 C = TypeVar("C")
 Part = Callable[[Sequence[str], Host, Network], Awaitable[None]]
-"""Takes its flags, as a process of its own would."""
+"""A component's entry point. It takes the same flags as it would in a process of its own."""
 
 
 def read(config: type[C], kind: str, flags: Sequence[str]) -> C:
-    """Raises SystemExit for flags that cannot be, having said why on stderr."""
+    """Parse a component's flags. Prints the reason to stderr and raises SystemExit if they are invalid."""
     return parse(config, kind, "", flags)
 
 
@@ -53,7 +53,7 @@ async def hollow_nodes(flags: Sequence[str], host: Host, network: Network) -> No
 
 
 PARTS: Final[dict[str, Part]] = {"controllers": controllers, "scheduler": scheduler, "hollow": hollow_nodes}
-"""By the kind of process that each is elsewhere."""
+"""The components, keyed by their process kind in a multi-process cluster."""
 
 
 async def _load(module: str) -> Any:

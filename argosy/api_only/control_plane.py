@@ -1,7 +1,7 @@
-"""Store, API server, controllers, scheduler and, by choice, hollow nodes on one event loop.
+"""Runs etcd, the API server, the controllers, the scheduler and optional hollow nodes on one event loop.
 
-Each part is the one that a cluster of many processes has, with the same flags and an identity of its own: the API
-server authorises the scheduler here as it does there.
+Each component has the same code, flags and identity as in a multi-process cluster, so the API server authorizes the
+scheduler, for example, in the same way.
 """
 
 from __future__ import annotations
@@ -27,23 +27,24 @@ from argosy.wire.rpc import Methods, Network, Tls
 
 RESTART_S: Final = 1.0
 FIRST_NODE_IPS: Final = ("127.77.16.1", "fe80::77:16:1")
-"""Nobody listens there: whoever asks such a node for logs shall not reach a stranger by its address. IPv6 has
-one loopback address only; a link-local one that names no link is not dialled either."""
+"""Addresses where nothing listens, so that a request for a hollow node's logs cannot reach an unrelated host. IPv6
+has only one loopback address, but a link-local address without a zone cannot be dialed either.
+"""
 log = logs.get("argosy.api_only.control_plane")
 
 
 class ControlPlane:
-    """`run` serves until `stop` is called; `ready` is set once the API answers."""
+    """An in-process control plane. `run` serves until `stop` is called, and `ready` is set once the API responds."""
 
     def __init__(self, layout: Layout, config: ClusterConfig, listening: int, host: Host, network: Network) -> None:
-        """`listening` is the number of the socket that the API is served on."""
+        """`listening` is the file descriptor of the socket that the API is served on."""
         self._layout, self._config, self._host = layout, config, host
         topology = on_machine(config, Surroundings())
         inside = [f"{item.ip}:{item.client_port}" for item in topology.stores]
         inside += [f"{item.ip}:{item.grpc_port}" for item in topology.control]
         self._network = NetworkWithin(MemoryNetwork(host.rng).host(layout.name), inside, network)
         self._flags = {item.kind: item.arguments[3:] for item in processes.control_plane(layout, config, topology)}
-        """By kind, without interpreter and module."""
+        """Each component's flags by process kind, without the interpreter and module name."""
         if config.hollow_nodes:
             first = ",".join(in_order(FIRST_NODE_IPS, config.families))
             self._flags["hollow"] = (*self._flags["hollow"], "--first-ip", first)
@@ -55,7 +56,7 @@ class ControlPlane:
         self._stopping.set()
 
     async def run(self) -> None:
-        """Raises what ended the store or the API server, without which nothing goes on."""
+        """Serve until stopped. If etcd or the API server fails, stop everything and raise that error."""
         async with contextlib.AsyncExitStack() as closing:
             vital = await self._serve_store(closing)
             server = ApiServer(
@@ -72,7 +73,7 @@ class ControlPlane:
                 await _first(self._stopping.wait(), *vital)
 
     async def save_store(self, path: str) -> None:
-        """A snapshot of the store, into a file that is there. Raises StoreAway, OSError."""
+        """Write an etcd snapshot to an existing file. Raises StoreAway or OSError on failure."""
         from argosy.deploy.lifecycle.backup import store_snapshot
 
         with await asyncio.to_thread(open, path, "r+b") as file:
@@ -80,12 +81,12 @@ class ControlPlane:
                 await asyncio.to_thread(file.write, piece)
 
     def _way_to_store(self) -> tuple[Sequence[str], Tls]:
-        """The API server's."""
+        """Return the etcd addresses and TLS credentials that the API server uses."""
         config = clients.read(ApiConfig, "apiserver", self._flags["apiserver"])
         return config.etcd_servers, Tls.load(config.etcd_ca, config.etcd_certificate, config.etcd_key)
 
     async def _open_store_to_readers(self, closing: contextlib.AsyncExitStack) -> None:
-        """For `argosy store`: the calls that read are passed on, of those who have a certificate for the store."""
+        """Proxy etcd's read-only calls for `argosy store`. Clients need a certificate that etcd trusts."""
         from argosy.deploy.lifecycle.store.store_reader import RANGE, STATUS, WATCH
         from argosy.etcd.config import Config
 
@@ -102,7 +103,7 @@ class ControlPlane:
         closing.push_async_callback(server.stop, 0.0)
 
     async def _serve_store(self, closing: contextlib.AsyncExitStack) -> list[asyncio.Task[None]]:
-        """Gives what must not end."""
+        """Start etcd and return the tasks that must keep running."""
         from argosy.etcd.config import Config
 
         config = clients.read(Config, "etcd", self._flags["etcd"])
@@ -120,7 +121,7 @@ class ControlPlane:
         return []
 
     async def _keep(self, kind: str, part: clients.Part) -> None:
-        """Run it again whenever it fails, as a supervisor would."""
+        """Run a component and restart it whenever it ends, as a supervisor would."""
         while True:
             try:
                 await part(self._flags[kind], self._host, self._network)
@@ -132,7 +133,7 @@ class ControlPlane:
 def _begin(
     closing: contextlib.AsyncExitStack, work: Any, stop: Callable[[], object] | None = None
 ) -> asyncio.Task[None]:
-    """Run it until `closing` closes, which stops it (by default it is cancelled) and waits for its end."""
+    """Run `work` as a task. Closing `closing` calls `stop` (by default, cancels the task) and waits for it."""
     task: asyncio.Task[None] = asyncio.create_task(work)
 
     async def end() -> None:
@@ -144,7 +145,7 @@ def _begin(
 
 
 async def _first(*waiting: Awaitable[object]) -> None:
-    """Until one of them is done. Raises what it raised."""
+    """Wait until one of the awaitables is done, and raise its exception if it failed."""
     tasks = [asyncio.ensure_future(item) for item in waiting]
     done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     for task, item in zip(tasks, waiting, strict=True):

@@ -1,4 +1,4 @@
-"""What the process answers to `argosy status`, `stop` and their kin: requests that elsewhere a supervisor takes."""
+"""Handles control requests such as `argosy status` and `stop`, which a supervisor handles in other clusters."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from argosy.deploy.spec.layout import Layout
 async def serve(
     layout: Layout, stop: Callable[[], None], save_store: Callable[[str], Awaitable[None]]
 ) -> asyncio.Server:
-    """`save_store` writes a snapshot to a file that is there. Raises OSError."""
+    """Serve the control socket, or raise OSError. `save_store` writes an etcd snapshot to an existing file."""
 
     stopping = asyncio.Event()
 

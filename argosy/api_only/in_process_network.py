@@ -1,6 +1,6 @@
-"""The network of a process that is a whole control plane: its parts call each other without a socket between them.
+"""Lets the components of a single-process control plane call each other without sockets.
 
-What they serve for others, and whom they dial outside, goes by the real network.
+All other addresses are served and dialed on the real network.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from argosy.wire.rpc import Channel, Methods, Network, Server, Tls
 
 
 class NetworkWithin:
-    """`argosy.wire.rpc.Network`, in which some addresses are this process's own."""
+    """An `argosy.wire.rpc.Network` that handles the `inside` addresses in memory."""
 
     def __init__(self, inner: MemoryHost, inside: Iterable[str], outer: Network) -> None:
         self._inner, self._inside, self._outer = inner, frozenset(inside), outer

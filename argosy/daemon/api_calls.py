@@ -1,7 +1,7 @@
-"""Counts a process's calls to the API servers where they leave it.
+"""Counts a process's outgoing calls to the API servers.
 
-The calls are gRPC's. They are told as the HTTP requests that they stand for: a method by its verb, a result by the
-code of the Status that it has on REST.
+The calls use gRPC but are reported as the equivalent HTTP requests: the method as its HTTP verb, and the result as
+the status code that the REST API would return.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ from argosy.host import Clock
 from argosy.wire.rpc import Channel, Metadata, Methods, Network, RpcError, Server, Tls
 
 VERBS: Final = {"Create": "POST", "Update": "PUT", "Patch": "PATCH", "Delete": "DELETE", "Exec": "POST"}
-"""Of the API's methods; the others are GET."""
+"""The HTTP verb of each API method. All other methods count as GET."""
 
 Told = Callable[[str, str, "RpcError | None", float], None]
-"""The method, the server's address, what went wrong, seconds."""
+"""A callback that receives a call's method, server address, error and duration in seconds."""
 
 
 class ApiCalls(ClientCalls):
-    """Of one process; `network` is what its client is to dial by."""
+    """The API call metrics of one process. Its client must dial through the result of `network`."""
 
     def __init__(self, clock: Clock) -> None:
         super().__init__()
@@ -34,12 +34,12 @@ class ApiCalls(ClientCalls):
     def _tell(self, method: str, address: str, error: RpcError | None, seconds: float) -> None:
         name = method.rpartition("/")[2]
         code = str(api_error(error).code) if error is not None else "201" if name == "Create" else "200"
-        # A watch answers when there is something to tell.
+        # A watch responds only when it has an event, so its latency means nothing.
         self.count(code, VERBS.get(name, "GET"), address, None if name == "Watch" else seconds)
 
 
 class _Told:
-    """A network whose calls are told of."""
+    """A network that reports every outgoing call to a callback."""
 
     def __init__(self, network: Network, clock: Clock, tell: Told) -> None:
         self._clock = clock
@@ -54,7 +54,7 @@ class _Told:
 
 
 class ToldChannel:
-    """A channel whose calls are told of when they are answered."""
+    """A channel that reports each call to a callback when its response arrives."""
 
     def __init__(self, channel: Channel, address: str, clock: Clock, tell: Told) -> None:
         self._clock = clock
@@ -77,7 +77,7 @@ class ToldChannel:
     async def stream(
         self, method: str, requests: bytes | AsyncIterator[bytes], *, metadata: Metadata | None = None
     ) -> AsyncIterator[bytes]:
-        """Told of once, with the first message or the end."""
+        """Make a streaming call and report it once, at its first message or error."""
         begun_s = self._clock.monotonic()
         told = False
         messages = self._channel.stream(method, requests, metadata=metadata)

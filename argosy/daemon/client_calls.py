@@ -1,4 +1,4 @@
-"""Requests of a process to others, as `rest_client_…`, by which upstream's dashboards tell how its clients fare."""
+"""The `rest_client_…` metrics of a process's outgoing requests, which upstream's dashboards use."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from argosy.daemon.exposition import Lines, family, histogram
 from argosy.wire.histogram import Histogram
 
 BOUNDS: Final = (0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0)
-"""Upstream's (component-base `metrics/prometheus/restclient`)."""
+"""Upstream's latency buckets in seconds (component-base `metrics/prometheus/restclient`)."""
 FAILED: Final = "<error>"
-"""Upstream's code of a request that nobody answered."""
+"""Upstream's `code` label for a request that got no response."""
 MAX_HOSTS: Final = 100
 OTHERS: Final = "others"
-"""For the hosts above that number: who configures clients may name new ones without end."""
+"""The label for hosts beyond `MAX_HOSTS`. Users can configure any number of hosts."""
 
 
 class ClientCalls:
@@ -23,7 +23,7 @@ class ClientCalls:
         self._seconds = Histogram(BOUNDS, ("verb", "host"))
 
     def count(self, code: str, verb: str, host: str, seconds: float | None) -> None:
-        """`seconds` is None for what takes as long as it likes."""
+        """Count one request. `seconds` is None for a long-running request, whose latency is not recorded."""
         if host not in self._hosts:
             if len(self._hosts) < MAX_HOSTS:
                 self._hosts.add(host)

@@ -1,6 +1,6 @@
-"""What the scheduler and the controllers serve on upstream's ports over HTTPS: metrics and health.
+"""Serves the metrics and health endpoints of the scheduler and the controllers over HTTPS, on upstream's ports.
 
-Health is for everybody; whoever wants more needs a certificate or token of the cluster, and the right to the path.
+The health endpoints are public. Other paths need a cluster certificate or token, and permission to get the path.
 Source: k8s.io/apiserver `pkg/server/options/authentication.go` and `authorization.go`.
 """
 
@@ -27,7 +27,7 @@ HEALTH: Final = ("/healthz", "/livez", "/readyz")
 
 
 class Flags(Protocol):
-    """`option`s of a process's Config."""
+    """The options that this server needs from a process's Config."""
 
     @property
     def listen(self) -> str: ...
@@ -43,7 +43,7 @@ class ComponentServer:
     def __init__(
         self, flags: Flags, clock: Clock, client: Client, calls: ApiCalls, families: Callable[[], list[Lines]]
     ) -> None:
-        """`families` are the process's own metrics."""
+        """`families` returns the process's own metrics."""
         self._flags = flags
         self._calls = calls
         self._families = families
@@ -53,7 +53,7 @@ class ComponentServer:
         self.server = StatusServer(flags.listen, self.answer, self._tls)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Serve until cancelled."""
         await self.server.run()
 
     def _tls(self) -> ssl.SSLContext:
@@ -74,7 +74,7 @@ class ComponentServer:
         return NOT_FOUND
 
     async def _check(self, request: StatusRequest) -> None:
-        """Raises ApiError 401, 403, and others when the API server does not say."""
+        """Authenticate and authorize a request. Raises ApiError: 401, 403, or another code if the review fails."""
         user = of_certificate(request.certificate.get("subject")) if request.certificate else None
         token = bearer_token(request.headers.get("authorization", ""))
         if user is None and token:

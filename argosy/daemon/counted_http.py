@@ -1,6 +1,6 @@
-"""HTTP requests of the API server to webhooks and aggregated API servers, counted.
+"""Counts the API server's HTTP requests to webhooks and aggregated API servers.
 
-Those that it passes on for its clients are among them: an aggregated API that fails should be seen, whoever asked.
+Proxied requests count too, so that a failing aggregated API is visible whichever client called it.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ A = TypeVar("A", Response, http1.Response)
 
 
 class Http(HttpClient, Protocol):
-    """What `argosy.wire.http_pool.PooledHttp` does."""
+    """The interface of `argosy.wire.http_pool.PooledHttp`."""
 
     async def open(
         self, target: Target, method: str, path: str, headers: HeaderList = (), body: bytes = b""
@@ -27,7 +27,7 @@ class Http(HttpClient, Protocol):
 
 
 class CountedHttp:
-    """Hosts are told as requests name them: the addresses of their pods come and go."""
+    """An HTTP client that counts requests by host name, because the pod addresses behind a name keep changing."""
 
     def __init__(self, http: Http, clock: Clock) -> None:
         self.calls = ClientCalls()
@@ -44,7 +44,7 @@ class CountedHttp:
         server_name: str = "",
         into: Sink | None = None,
     ) -> Response:
-        """As `HttpClient.send`."""
+        """Send a request as `HttpClient.send` does, and count it."""
         answering = self._http.send(
             request,
             timeout_s=timeout_s,
@@ -58,7 +58,7 @@ class CountedHttp:
     async def open(
         self, target: Target, method: str, path: str, headers: HeaderList = (), body: bytes = b""
     ) -> http1.Response:
-        """Counted when its answer begins, which may go on without end."""
+        """Open a streaming request. It is counted when the response begins, because the body may never end."""
         answering = self._http.open(target, method, path, headers, body)
         return await self._counted(answering, method, dict(headers).get("Host", target.server_name))
 

@@ -1,4 +1,4 @@
-"""What entry points of API clients share: the client that their flags name, and running until told to end."""
+"""Helpers for the entry points of API clients: build a client from flags, and run until a signal arrives."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ class ApiFlags(Protocol):
 
 
 def client_of(flags: ApiFlags, field_manager: str, calls: ApiCalls | None = None) -> Client:
-    """Its calls are counted by `calls`. Raises OSError for files that cannot be read. Close it."""
+    """Return a client for the API servers in `flags`, counting its calls in `calls`. The caller must close it.
+
+    Raises OSError if a TLS file cannot be read.
+    """
     network: Network = Http2Network()
     tls = Tls.load(flags.ca, flags.certificate, flags.key) if flags.ca else None
     return Client(calls.network(network) if calls else network, flags.api_servers, tls, field_manager=field_manager)
@@ -40,7 +43,7 @@ class Runs(Protocol):
 
 
 async def together(*parts: Runs) -> None:
-    """All in one process, until one fails."""
+    """Run all the parts concurrently until one fails."""
     async with asyncio.TaskGroup() as group:
         for part in parts:
             group.create_task(part.run())
@@ -48,7 +51,7 @@ async def together(*parts: Runs) -> None:
 
 @background.owner
 async def until_signalled(work: Coroutine[object, object, None]) -> None:
-    """Run it until it ends or raises, or is cancelled by SIGTERM or SIGINT."""
+    """Run `work` until it finishes, raises, or is cancelled by SIGTERM or SIGINT."""
     running = asyncio.ensure_future(work)
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):

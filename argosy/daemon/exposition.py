@@ -1,8 +1,8 @@
-"""What a process counted, as Prometheus reads it (text format 0.0.4), with what every process of the cluster tells.
+"""Renders metrics in the Prometheus text format 0.0.4, and provides the metrics that all processes share.
 
-Written by hand, as a node with a hundred pods has some 10,000 samples, which prometheus_client takes a sixth of a
-second for; it also renames counters that do not end in `_total`, as some of upstream's do not. What the process
-itself uses is the library's to say.
+The rendering is our own because a node with a hundred pods has about 10,000 samples, which take prometheus_client a
+sixth of a second. That library also renames counters that do not end in `_total`, and upstream has some. It is used
+only for the process's own resource usage.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ K = TypeVar("K", bound=tuple[str, ...])
 
 
 class Distribution(Protocol):
-    """What of a Histogram is shown."""
+    """The parts of a Histogram that are needed to render it."""
 
     @property
     def bounds(self) -> Sequence[float]: ...
@@ -32,11 +32,11 @@ class Distribution(Protocol):
 
 
 Lines = list[str]
-"""Of one metric: its HELP, its TYPE, its samples."""
+"""The HELP line, the TYPE line and the samples of one metric."""
 
 
 def braces(names: Sequence[str], values: Sequence[str]) -> str:
-    """`{name="value",…}`; empty without labels."""
+    """Format labels as `{name="value",…}`, or return an empty string if there are none."""
     if not names:
         return ""
     pairs = [f'{name}="{value.translate(_ESCAPES)}"' for name, value in zip(names, values, strict=True)]
@@ -54,14 +54,14 @@ def family(
     values: Mapping[K, float] | float,
     labels: Sequence[str] = (),
 ) -> Lines:
-    """A `counter` or `gauge`: one value, or values by those of the labels."""
+    """Render a `counter` or `gauge` from a single value, or from values keyed by their label values."""
     if not isinstance(values, Mapping):
         return [*head(name, kind, about), f"{name} {values}"]
     return [*head(name, kind, about), *(f"{name}{braces(labels, key)} {value}" for key, value in values.items())]
 
 
 def histogram(name: str, about: str, found: Distribution, further: Mapping[str, str] = MappingProxyType({})) -> Lines:
-    """`further` labels are the same for all of it."""
+    """Render a histogram. The `further` labels are added to every sample."""
     lines = head(name, "histogram", about)
     bounds = [*(str(bound).removesuffix(".0") for bound in found.bounds), "+Inf"]
     names = (*further, *found.labels)
@@ -75,12 +75,12 @@ def histogram(name: str, about: str, found: Distribution, further: Mapping[str, 
 
 
 def text(families: Iterable[Lines]) -> bytes:
-    """Without those that have no samples."""
+    """Join metric families into a response body, omitting those without samples."""
     return ("\n".join(line for lines in families if len(lines) > 2 for line in lines) + "\n").encode()
 
 
 def usage() -> list[Lines]:
-    """What this process uses."""
+    """Return the resource usage metrics of this process."""
     from prometheus_client import ProcessCollector
 
     found = [
@@ -93,7 +93,7 @@ def usage() -> list[Lines]:
 
 
 def _tasks() -> int:
-    """Of the event loop that asks; none where there is none."""
+    """Return the number of tasks in the running event loop, or 0 if there is no loop."""
     try:
         return len(asyncio.all_tasks())
     except RuntimeError:
@@ -101,7 +101,7 @@ def _tasks() -> int:
 
 
 def process() -> list[Lines]:
-    """What this process uses, and of which release it is."""
+    """Return this process's resource usage metrics and `kubernetes_build_info`."""
     version = {"major": str(RELEASE[0]), "minor": str(RELEASE[1]), "git_version": f"v{RELEASE[0]}.{RELEASE[1]}.0"}
     about = "A metric with a constant 1 value, labeled by the version of Kubernetes whose API this is"
     return [*usage(), family("gauge", "kubernetes_build_info", about, {tuple(version.values()): 1}, tuple(version))]

@@ -1,10 +1,12 @@
-"""Faults of a process's own clock and disk, switched on from outside while it runs.
+"""Injects clock and disk faults into a running process from outside.
 
-A process that is started with `--fault-controls FILE` maps FILE, 32 bytes, and reads from it at every use how far its
-wall clock is off, how long a sync to disk takes and whether the disk is full. Whoever injects a fault writes there
-(`argosy.deploy.chaos`); zeros are no fault. Both sit behind the seams of `argosy.host`, so they are true of all that
-the process decides by its Clock (leases, tokens, certificates that it issues, heartbeats) and keeps by its Disk; TLS
-checks certificates by the machine's own clock, inside of OpenSSL.
+A process started with `--fault-controls FILE` maps that 32-byte file. On every use of its clock or disk it reads the
+wall clock skew, the extra sync latency and whether the disk is full. `argosy.deploy.chaos` writes the file, and zeros
+mean no fault.
+
+The faults sit behind the seams of `argosy.host`, so they affect everything that uses the process's Clock (leases,
+tokens, issued certificates, heartbeats) or Disk. TLS is not affected: OpenSSL checks certificates against the
+machine's clock.
 """
 
 from __future__ import annotations
@@ -27,17 +29,17 @@ SIZE_BYTES: Final = _FORM.size
 
 @dataclass(frozen=True)
 class Controls:
-    """What is wrong with a process's clock and disk."""
+    """The clock and disk faults of one process."""
 
     skew_s: float = 0.0
-    """Added to the wall clock."""
+    """The offset added to the wall clock."""
     sync_s: float = 0.0
-    """What each sync takes longer."""
+    """The delay added to each disk sync."""
     disk_full: bool = False
 
 
 def read(path: str) -> Controls:
-    """Those of a file; none when it is not there."""
+    """Return the faults in a controls file, or no faults if the file does not exist."""
     try:
         with open(path, "rb") as file:
             return _parse(file.read(SIZE_BYTES))
@@ -46,7 +48,7 @@ def read(path: str) -> Controls:
 
 
 def write(path: str, controls: Controls) -> None:
-    """Change them in place, as the file is mapped. Raises OSError."""
+    """Write the faults in place, because the process has the file mapped. Raises OSError on failure."""
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
     fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
@@ -56,25 +58,25 @@ def write(path: str, controls: Controls) -> None:
 
 
 def ensure(path: str) -> None:
-    """A file without faults, where there is none. Raises OSError."""
+    """Create a controls file without faults unless one exists. Raises OSError on failure."""
     if not os.path.exists(path):
         write(path, Controls())
 
 
 def use(path: str) -> None:
-    """From now on `argosy.host.real_host` gives what these controls are for. Raises OSError, ValueError."""
+    """Make `argosy.host.real_host` obey this controls file. Raises OSError or ValueError if it is unusable."""
     if path:
         host.replace_real(faulty(host.real_host(), path))
 
 
 def faulty(real: Host, path: str) -> Host:
-    """`real`, with a clock and a disk that go by the file. Raises OSError, ValueError."""
+    """Return `real` with a clock and disk that obey the file. Raises OSError or ValueError if it is unusable."""
     mapped = Mapped(path)
     return Host(SkewedClock(real.clock, mapped), real.rng, FaultyDisk(real.disk, mapped))
 
 
 class Mapped:
-    """The file, mapped: reading it is reading memory."""
+    """A memory-mapped controls file, which can be read without a system call."""
 
     def __init__(self, path: str) -> None:
         with open(path, "rb") as file:
@@ -84,7 +86,7 @@ class Mapped:
         return _parse(self._memory)
 
     def skew_s(self) -> float:
-        """The clock's alone: it is asked for often."""
+        """Return only the clock skew. This is the fast path, because the clock is read often."""
         return float(_SKEW.unpack_from(self._memory)[0])
 
 
@@ -101,7 +103,7 @@ class SkewedClock:
 
 
 class FaultyDisk:
-    """A disk that may be full (no file grows, none is made) and slow to sync."""
+    """A disk that can be full (files cannot be created or extended) and slow to sync."""
 
     def __init__(self, real: Disk, mapped: Mapped) -> None:
         self._real = real
@@ -179,7 +181,7 @@ def _parse(raw: bytes | mmap.mmap) -> Controls:
 def _linger(mapped: Mapped) -> None:
     sync_s = mapped.now().sync_s
     if sync_s > 0:
-        # As a slow disk does: the thread that syncs waits, whichever that is.
+        # Block the calling thread, as a slow disk would.
         threading.Event().wait(sync_s)
 
 

@@ -1,11 +1,11 @@
-"""Flags from dataclasses: each field of a process's Config is one `--kebab-case` flag.
+"""Builds command-line flags from dataclasses: each field of a process's Config is one `--kebab-case` flag.
 
-A field is declared with `option(default, help)`; without a default the flag is required. Types: str, int, float, bool
-(`--flag` / `--no-flag`, or Go's `--flag=false`), tuple[str, ...] (comma-separated), and whatever its own function can
-`read`. One that is `repeated` is given once for each value of its tuple. A flag that is of no use alone names those
-that it `needs`, and no process starts without them: half a set of TLS files must never mean plain text. Every process
-has one flag more, which is about its machine and not about what it does: `--fault-controls`
-(argosy.daemon.fault_controls).
+Declare a field with `option(default, help)`; without a default the flag is required. The supported types are str,
+int, float, bool (`--flag`, `--no-flag` or Go's `--flag=false`), tuple[str, ...] (comma-separated), and any type with
+its own `read` function. A `repeated` flag is passed once for each value of its tuple.
+
+A flag lists the flags that it `needs`, and the process does not start without them: an incomplete set of TLS files
+must never result in plain text. Every process also accepts `--fault-controls` (argosy.daemon.fault_controls).
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _PLAIN_TYPES: Final[dict[object, Any]] = {
     "bool": bool,
     "tuple[str, ...]": tuple[str, ...],
 }
-"""By the text of their annotations, which `get_type_hints` would compile one by one."""
+"""The common types by their annotation text. This avoids `get_type_hints`, which compiles each annotation."""
 
 
 def option(
@@ -39,9 +39,11 @@ def option(
     repeated: bool = False,
     read: Callable[[str], object] | None = None,
 ) -> Any:
-    """Declare one flag; units belong into the field's name (`lease_ms`) or the help.
+    """Declare one flag. Put its unit in the field's name (`lease_ms`) or in the help.
 
-    `needs` are the fields that must be given with it; `read` raises ValueError saying what is wanted."""
+    `needs` lists the fields that must be set with it. `read` parses the value, and raises a ValueError that says what
+    is expected.
+    """
     metadata = {"help": help, "needs": tuple(needs), "repeated": repeated, "read": read}
     if default is dataclasses.MISSING:
         return dataclasses.field(metadata=metadata)
@@ -49,7 +51,7 @@ def option(
 
 
 def seconds(text: str) -> float:
-    """A `read` for times: a number, or a duration as Go's programs take it."""
+    """Parse a flag value that is a number of seconds or a Go duration such as `10m`."""
     try:
         found = float(text)
     except ValueError:
@@ -63,7 +65,7 @@ def seconds(text: str) -> float:
 
 
 def one_of(*choices: str) -> Callable[[str], str]:
-    """A `read` for one of a few words, in any letter case; it gives the word as it is written here."""
+    """Return a `read` function that accepts one of `choices` in any case and returns it as spelled there."""
 
     def read(text: str) -> str:
         for choice in choices:
@@ -75,7 +77,7 @@ def one_of(*choices: str) -> Callable[[str], str]:
 
 
 def _telling(read: Callable[[str], object]) -> Callable[[str], object]:
-    """argparse passes on the message of its own error only."""
+    """Wrap `read` to raise ArgumentTypeError, because argparse hides the message of a ValueError."""
 
     def convert(text: str) -> object:
         try:
@@ -87,14 +89,14 @@ def _telling(read: Callable[[str], object]) -> Callable[[str], object]:
 
 
 class _Repeated(argparse.Action):
-    """Like `append`, but gives a tuple."""
+    """An action like `append` that builds a tuple."""
 
     def __call__(self, _parser: object, namespace: argparse.Namespace, value: object, _flag: object = None) -> None:
         setattr(namespace, self.dest, (*(getattr(namespace, self.dest) or ()), value))
 
 
 def parser(config: type[object], program: str, description: str) -> argparse.ArgumentParser:
-    """The argument parser of a dataclass."""
+    """Build the argument parser for a dataclass."""
     result = argparse.ArgumentParser(prog=program, description=description, allow_abbrev=False)
     for item in dataclasses.fields(cast(Any, config)):
         flag = _flag(item.name)
@@ -121,7 +123,7 @@ def parser(config: type[object], program: str, description: str) -> argparse.Arg
 
 
 def plain(config: type[object], argument: str) -> str:
-    """`--flag` or `--no-flag` for a switch that is given Go's way; any other argument as it is."""
+    """Convert a Go-style `--flag=true` or `--flag=false` to `--flag` or `--no-flag`. Keep other arguments."""
     flag, _, value = argument.partition("=")
     name = flag.removeprefix("--").replace("-", "_")
     if value not in (*booleans.TRUE, *booleans.FALSE) or not flag.startswith("--"):
@@ -150,7 +152,7 @@ def parse(config: type[C], program: str, description: str, arguments: Sequence[s
 
 
 def read_some(config: type[object], arguments: Sequence[str]) -> dict[str, Any]:
-    """Every field as `arguments` leave it, None for a required one that they lack. Raises ValueError."""
+    """Parse `arguments` into a dict, with None for missing required fields. Raises ValueError on a bad flag."""
     reading = parser(config, "", "")
     for action in reading._actions:
         action.required = False
@@ -163,7 +165,7 @@ def read_some(config: type[object], arguments: Sequence[str]) -> dict[str, Any]:
 
 
 def missing(config: object) -> str:
-    """Which flag lacks one that it needs; empty when none does."""
+    """Return a message about the first flag that lacks a flag it needs, or an empty string."""
     for item in dataclasses.fields(cast(Any, config)):
         if getattr(config, item.name):
             absent = [name for name in item.metadata.get("needs", ()) if not getattr(config, name)]

@@ -1,4 +1,4 @@
-"""What a forked process does to be what `python -m MODULE` would be; `argosy.deploy.supervisor.zygote` says why."""
+"""Makes a forked process behave like `python -m MODULE`. `argosy.deploy.supervisor.zygote` explains why."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from collections.abc import Sequence
 from typing import NoReturn
 
 _ARG_START_FIELD, _ARG_END_FIELD = 45, 46
-"""In /proc/PID/stat after the command's closing parenthesis."""
+"""The indexes of arg_start and arg_end in /proc/PID/stat, counted after the command's closing parenthesis."""
 
 
 def module_of(arguments: Sequence[str]) -> str:
-    """The module of a command line `PYTHON [-FLAG…] -m MODULE FLAG…`. Raises ValueError for any other."""
+    """Return the module in a command line `PYTHON [-FLAG…] -m MODULE FLAG…`. Raises ValueError without `-m`."""
     return arguments[arguments.index("-m") + 1]
 
 
 def become(arguments: Sequence[str]) -> NoReturn:
-    """Run such a command line as the main program, on the modules that are here already."""
+    """Run a `python -m` command line as the main program, reusing the modules that are already imported."""
     gc.enable()
     take(arguments)
     try:
@@ -34,9 +34,10 @@ def become(arguments: Sequence[str]) -> NoReturn:
 
 
 def leave(code: str | int | None) -> NoReturn:
-    """As `sys.exit`, without taking the modules apart, for which a fork would copy every page that it shares.
+    """Exit like `sys.exit` but skip module teardown, which would make a fork copy every shared page.
 
-    As for the children of `multiprocessing`, files that are still open are not flushed."""
+    As in the children of `multiprocessing`, files that are still open are not flushed.
+    """
     if not isinstance(code, int | None):
         with contextlib.suppress(OSError):
             print(code, file=sys.stderr)
@@ -50,13 +51,13 @@ def leave(code: str | int | None) -> NoReturn:
 
 
 def take(arguments: Sequence[str]) -> None:
-    """Have such a command line from now on."""
+    """Adopt a `python -m` command line as this process's `sys.argv` and /proc/PID/cmdline."""
     show(arguments)
     sys.argv = list(arguments[arguments.index("-m") + 1 :])
 
 
 def be_known_as(name: str) -> None:
-    """Have this name instead of Python's: for `pidof`, which reads the command line, and for `pgrep` and `top`."""
+    """Rename this process, both in its command line (for `pidof`) and in its comm (for `pgrep` and `top`)."""
     with open("/proc/self/cmdline", "rb") as file:
         arguments = file.read().rstrip(b"\0").split(b"\0")
     show([name, *map(os.fsdecode, arguments[1:])])
@@ -65,8 +66,7 @@ def be_known_as(name: str) -> None:
 
 
 def show(arguments: Sequence[str]) -> None:
-    """Let /proc/PID/cmdline say what this process is now, for `ps` and for whoever cleans up, as far as there is room
-    where it began with another."""
+    """Overwrite /proc/PID/cmdline, for `ps` and cleanup code, if the new command line fits in the old space."""
     with open("/proc/self/stat", "rb") as file:
         fields = file.read().rpartition(b")")[2].split()
     start, end = int(fields[_ARG_START_FIELD]), int(fields[_ARG_END_FIELD])

@@ -1,4 +1,4 @@
-"""`/metrics/slis`: how a process's health checks went. Upstream: component-base `metrics/prometheus/slis`."""
+"""Reports health check results at `/metrics/slis`. Upstream: component-base `metrics/prometheus/slis`."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class HealthMetrics:
         self._counts: Counter[tuple[str, str, str]] = Counter()
 
     def observe(self, name: str, endpoint: str, is_well: bool) -> bool:
-        """A check was run for `healthz`, `livez` or `readyz`. Gives `is_well` back."""
+        """Record the result of a `healthz`, `livez` or `readyz` check, and return `is_well`."""
         self._last[name, endpoint] = int(is_well)
         self._counts[name, "success" if is_well else "error", endpoint] += 1
         return is_well

@@ -1,4 +1,4 @@
-"""Loading modules faster than Python does by itself."""
+"""Speeds up the imports at the start of a process."""
 
 from __future__ import annotations
 
@@ -10,8 +10,10 @@ from contextlib import contextmanager
 
 @contextmanager
 def without_authorities() -> Iterator[None]:
-    """aiohttp reads the machine's authorities as it is loaded, which takes 0.2 s, for its client, which nobody here
-    uses: OpenSSL finds none meanwhile."""
+    """Hide the system's CA certificates from OpenSSL for the duration of the block.
+
+    Importing aiohttp loads them for its HTTP client, which takes 0.2 s, and Argosy does not use that client.
+    """
     names = ("SSL_CERT_FILE", "SSL_CERT_DIR")
     before = {name: os.environ[name] for name in names if name in os.environ}
     os.environ.update(dict.fromkeys(names, os.devnull))
@@ -25,7 +27,7 @@ def without_authorities() -> Iterator[None]:
 
 @contextmanager
 def quickly() -> Iterator[None]:
-    """Modules have no cycles that are garbage: nobody searches them for any."""
+    """Speed up the imports in the block. The garbage collector is off, because imports leave no cyclic garbage."""
     gc.disable()
     try:
         with without_authorities():

@@ -1,9 +1,9 @@
-"""What a process with many objects does about its memory.
+"""Tunes malloc and the garbage collector for processes that hold many objects.
 
-It gives back what the C library keeps of large blocks that came and went. Between smaller blocks they leave holes, of
-which the system sees nothing: an API server that needed 130 MiB held 330 after some hundred writes of an object of a
-megabyte. Blocks that are mapped one by one (`MALLOC_MMAP_THRESHOLD_`) leave none, but each large answer then takes
-three times the processor's time.
+Freed large blocks leave holes between smaller ones, and the C library does not return those to the system by itself:
+an API server that needed 130 MiB held 330 MiB after a few hundred writes of a 1 MB object. So the heap is trimmed
+periodically. Mapping each large block separately (`MALLOC_MMAP_THRESHOLD_`) would leave no holes, but triples the CPU
+time of each large response.
 """
 
 from __future__ import annotations
@@ -17,17 +17,17 @@ from argosy.base.syscalls import libc
 
 PERIOD_S: Final = 30.0
 GROWTH_BYTES: Final = 32 << 20
-"""A process that has not grown by so much is left alone."""
+"""The heap is trimmed only after the process has grown by this much."""
 
 
 def resident_bytes() -> int:
-    """Of this process."""
+    """Return the resident set size of this process."""
     with open("/proc/self/statm", encoding="ascii") as file:
         return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
 async def tend() -> None:
-    """Until cancelled; ends at once where the C library has no such call."""
+    """Trim the heap periodically until cancelled. Return at once if the C library has no `malloc_trim`."""
     trim = getattr(libc, "malloc_trim", None)
     if trim is None:
         return
@@ -41,21 +41,25 @@ async def tend() -> None:
 
 
 NEW_OBJECTS: Final = 10_000
-"""So many are made between two searches for garbage in cycles, of which there is little. With Python's own 700 the
-searches take up to a tenth of a write."""
+"""The number of allocations between garbage collections. There is little cyclic garbage, and with Python's default of
+700 the collections take up to a tenth of a write's time.
+"""
 
 SELDOM: Final = 100
-"""How many times as rare searches of the whole memory for cycles are while the cache is filled."""
+"""The factor by which full garbage collections are made rarer while the cache is being filled."""
 
 
 def search_seldom(new_objects: int = NEW_OBJECTS) -> None:
-    """For a process that makes many objects which live."""
+    """Make garbage collections rarer, for a process that creates many long-lived objects."""
     gc.set_threshold(new_objects)
 
 
 async def spare_cache(ready: asyncio.Event) -> None:
-    """Keep what is read at the start, which has no cycles, from being searched for some again and again: with 20,000
-    pods each search stops everything for a third of a second, and they take 40 % of the start."""
+    """Make full garbage collections rare until `ready` is set, then freeze the objects loaded so far.
+
+    The initial cache has no cycles. With 20,000 pods each collection pauses the process for a third of a second, and
+    together they take 40% of the startup time.
+    """
     young, middle, old = gc.get_threshold()
     gc.set_threshold(young, middle, SELDOM * old)
     await ready.wait()

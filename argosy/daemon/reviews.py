@@ -1,8 +1,8 @@
-"""What a server asks the API server about its own clients: whose token this is, and what a user may do.
+"""Delegates authentication and authorization to the API server, through TokenReview and SubjectAccessReview.
 
-Answers are kept for a while, and only so many of them, as a client that comes every few seconds is always the same.
-Used by the node agent, the scheduler, the controllers and aggregated API servers. Source of the rules:
-k8s.io/apiserver `plugin/pkg/authenticator/token/webhook` and `plugin/pkg/authorizer/webhook`.
+Results are kept briefly in bounded caches, because the same client tends to return every few seconds. The kubelet,
+the scheduler, the controllers and aggregated API servers use this. Upstream: k8s.io/apiserver
+`plugin/pkg/authenticator/token/webhook` and `plugin/pkg/authorizer/webhook`.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from argosy.host import Clock
 from argosy.objects.types import JsonObject
 
 MASTERS: Final = "system:masters"
-"""May do everything, so nobody is asked about them."""
+"""Members of this group may do everything, so they need no review."""
 KUBELET_CLIENT: Final = "kube-apiserver-kubelet-client"
-"""Who the API server is to nodes."""
+"""The user name with which the API server calls kubelets."""
 AUTHENTICATED: Final = "system:authenticated"
 DELEGATED_S: Final = 10.0
-"""How long upstream's servers keep either answer, but for the kubelet (`DelegatingAuthenticationOptions`)."""
+"""How long upstream's servers, except the kubelet, cache either review (`DelegatingAuthenticationOptions`)."""
 CACHED_TOKENS: Final = 1024
 CACHED_ANSWERS: Final = 4096
 
@@ -39,11 +39,11 @@ class User:
 
 
 ANONYMOUS: Final = User("system:anonymous", ("system:unauthenticated",))
-"""Who shows neither certificate nor token."""
+"""The user of a request with neither a certificate nor a token."""
 
 
 class _Kept(Generic[T]):
-    """Answers until they are too old; the oldest goes when there are too many."""
+    """A cache whose entries expire. When it is full, the oldest entry is evicted."""
 
     def __init__(self, clock: Clock, most: int) -> None:
         self._clock = clock
@@ -68,7 +68,7 @@ class TokenReviews:
         self._kept: _Kept[User | None] = _Kept(clock, CACHED_TOKENS)
 
     async def user(self, token: str) -> User | None:
-        """None for a token that the cluster does not take. Raises ApiError when it gives no answer."""
+        """Return the token's user, or None if the token is rejected. Raises ApiError if the review fails."""
         key = hashlib.sha256(token.encode()).digest()
         known = self._kept.get(key)
         if known is not None:
@@ -93,15 +93,15 @@ class AccessReviews:
         self._kept: _Kept[tuple[bool, str]] = _Kept(clock, CACHED_ANSWERS)
 
     async def path(self, user: User, verb: str, path: str) -> tuple[bool, str]:
-        """(whether they may, why) for what is no resource. Raises ApiError when the cluster gives no answer."""
+        """Return (allowed, reason) for a non-resource path. Raises ApiError if the review fails."""
         return await self._ask(user, "nonResourceAttributes", {"verb": verb, "path": path})
 
     async def resource(self, user: User, attributes: Mapping[str, str]) -> tuple[bool, str]:
-        """The same for `resourceAttributes`."""
+        """Return (allowed, reason) for these `resourceAttributes`. Raises ApiError if the review fails."""
         return await self._ask(user, "resourceAttributes", attributes)
 
     async def _ask(self, user: User, kind: str, attributes: Mapping[str, str]) -> tuple[bool, str]:
-        """Who cannot be judged is not let in."""
+        """Return a cached or new SubjectAccessReview result. A failed review raises, so it never grants access."""
         if MASTERS in user.groups:
             return True, ""
         who = (user.name, user.groups, user.uid, tuple(sorted(user.extra.items())))
@@ -123,7 +123,7 @@ class AccessReviews:
 
 
 def of_certificate(subject: object) -> User | None:
-    """Whom the subject of a verified client certificate names, as ssl gives it; None where it names nobody."""
+    """Return the user in a verified client certificate's subject (in ssl's format), or None without a CN."""
     pairs = [pair for part in subject for pair in part] if isinstance(subject, tuple) else []
     names = [value for key, value in pairs if key == "commonName"]
     groups = tuple(value for key, value in pairs if key == "organizationName")
@@ -131,6 +131,6 @@ def of_certificate(subject: object) -> User | None:
 
 
 def bearer_token(header: str) -> str:
-    """Of an `Authorization` header; empty when it has none."""
+    """Return the bearer token in an `Authorization` header, or an empty string."""
     scheme, _, token = header.partition(" ")
     return token.strip() if scheme.lower() == "bearer" else ""

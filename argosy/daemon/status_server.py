@@ -1,7 +1,7 @@
-"""A small HTTP server for what monitoring asks of a process: health and metrics, by GET.
+"""A minimal HTTP server for a process's health and metrics endpoints.
 
-The processes that have one are many and small, and mostly nobody asks: a framework would cost each of them more
-memory than the rest of it. So this reads a request's head, and answers it. TLS is loaded when the first client comes.
+Many small processes have one and it is rarely called, so a framework would cost each more memory than everything else
+in it. This server reads only a request's headers. TLS is loaded when the first client connects.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from argosy import logs
 log = logs.get("argosy.daemon.status_server")
 
 MAX_HEAD_BYTES: Final = 16 << 10
-"""A token has some 1,000."""
+"""The size limit for a request's headers. A token takes about 1,000 bytes."""
 MAX_CONNECTIONS: Final = 64
 HEAD_TIMEOUT_S: Final = 75.0
-"""Also how long a connection is kept for the next request."""
+"""The time allowed for reading a request's headers, which is also the keep-alive timeout."""
 ANSWER_TIMEOUT_S: Final = 60.0
 BIND_RETRY_S: Final = 30.0
 TEXT: Final = "text/plain; charset=utf-8"
@@ -35,11 +35,11 @@ class StatusRequest:
     path: str
     query: str = ""
     headers: Mapping[str, str] = field(default_factory=dict)
-    """By lower-case name."""
+    """The headers, keyed by lower-case name."""
     certificate: Mapping[str, Any] | None = None
-    """The client's, which TLS verified."""
+    """The client certificate that TLS verified."""
     address: str = ""
-    """That was dialled."""
+    """The local IP address that the client connected to."""
 
 
 @dataclass(frozen=True)
@@ -54,7 +54,7 @@ Answering = Callable[[StatusRequest], Awaitable[StatusResponse]]
 
 
 class StatusServer:
-    """`run` serves until cancelled. An address that is taken is tried again: the process has other work to do."""
+    """Serves GET and HEAD until `run` is cancelled. A failed bind is retried, so the process's other work goes on."""
 
     def __init__(
         self,
@@ -121,7 +121,7 @@ class StatusServer:
             writer.close()
 
     async def _exchange(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
-        """One request and its answer; whether there may be another."""
+        """Serve one request, and return whether the connection stays open."""
         async with asyncio.timeout(HEAD_TIMEOUT_S):
             head = await reader.readuntil(b"\r\n\r\n")
         here = writer.get_extra_info("sockname")
@@ -148,7 +148,7 @@ class StatusServer:
 
 
 async def readable(listener: socket.socket) -> None:
-    """Until the first connection waits to be accepted."""
+    """Wait until a connection is ready to be accepted."""
     loop = asyncio.get_running_loop()
     ready = asyncio.Event()
     loop.add_reader(listener, ready.set)
@@ -159,7 +159,7 @@ async def readable(listener: socket.socket) -> None:
 
 
 def _parse(head: bytes, certificate: Mapping[str, Any] | None, address: str) -> tuple[str, StatusRequest | None]:
-    """The method, and what is asked; None for what is no HTTP/1 request."""
+    """Return the method and the parsed request. The request is None if it is malformed or unsupported."""
     first, *lines = head.decode("latin-1").split("\r\n")
     words = first.split(" ")
     if len(words) != 3 or not words[2].startswith("HTTP/1.") or not words[1].startswith("/"):

@@ -1,1 +1,1 @@
-"""The ways to other machines' pods, direct or through a VXLAN tunnel; nodes and control planes keep them alike."""
+"""Routes traffic to other machines' pods, directly or through a VXLAN tunnel, for nodes and control planes."""

@@ -31,8 +31,9 @@ _BRIDGE_RULES: Final = """table {table} {{
     ip6 daddr fe80::/10 drop
   }}
 }}"""
-"""Neighbour discovery stays on the link, as ARP does. Every pod has a link-local address, which no policy knows and
-no router carries: pods do not reach each other by it."""
+"""Neighbor discovery stays on the link, as ARP does. Traffic between pods' link-local addresses is dropped, because
+policies do not know those addresses and they cannot be routed.
+"""
 _ROUTED: Final = "meta pkttype other {ip} daddr {pods} ether daddr set {address} meta pkttype set host"
 
 MASQUERADE_TABLE: Final = "argosy"
@@ -50,18 +51,19 @@ _MASQUERADE_RULES: Final = """table {ip} {table} {{
     {ip} daddr {services} drop
   }}
 }}"""
-"""Only nodes and the control plane know the way to pods; the node's own processes see a pod's own address. What is
-still on its way to a Service's address after the proxy's rules, or before there are any, would leave by the machine's
-default route."""
+"""Outbound pod traffic is masqueraded, because only nodes and the control plane have routes to pods. The node's own
+processes still see the pod's address. A packet for a Service address that the proxy's rules did not translate is
+dropped, or it would leave by the machine's default route.
+"""
 _CHAIN: Final = re.compile(r"^\s*chain (\S+) \{\n(.*?)^\s*\}$", re.MULTILINE | re.DOTALL)
 
 
 @dataclass(frozen=True)
 class FixedTable:
     name: str
-    """With its family, such as `ip argosy`."""
+    """The table's family and name, such as `ip argosy`."""
     definition: str
-    """In the layout that `nft list table` prints, with one rule on each line."""
+    """The table in the layout that `nft list table` prints, with one rule on each line."""
 
     @property
     def script(self) -> str:

@@ -1,4 +1,4 @@
-"""The links and routes of this network namespace, as iproute2 shows them, and the tools that change them."""
+"""Reads and changes the links and routes of this network namespace with iproute2."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ TIMEOUT_S: Final = 60.0
 SHOWN_CHARS: Final = 1000
 USUAL_MTU: Final = 1500
 PROTOCOL: Final = 184
-"""Marks the routes that are ours among others' (rtm_protocol; unassigned in iproute2's table)."""
+"""The route protocol (rtm_protocol) that marks Argosy's routes. It is unassigned in iproute2's table."""
 
 Shown = dict[str, Any]
-"""A link, route or neighbour of `ip -json`."""
+"""A link, route or neighbor as `ip -json` prints it."""
 
 
 class KernelError(UserError):
@@ -28,7 +28,7 @@ class KernelError(UserError):
 
 
 def run(arguments: Sequence[str], lines: Iterable[str] = ()) -> str:
-    """Raises KernelError."""
+    """Run a command with `lines` as its input and return its output. Raises KernelError if it fails."""
     text = "".join(f"{line}\n" for line in lines)
     try:
         done = subprocess.run(arguments, input=text, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
@@ -40,7 +40,7 @@ def run(arguments: Sequence[str], lines: Iterable[str] = ()) -> str:
 
 
 def change(tool: str, lines: Sequence[str]) -> None:
-    """One that fails holds up no other. Raises KernelError, which names them."""
+    """Run a batch of commands, continuing after failures. Raises a KernelError that names the failed ones."""
     if not lines:
         return
     try:
@@ -53,7 +53,7 @@ def change(tool: str, lines: Sequence[str]) -> None:
 
 
 def show(tool: str, *commands: str) -> list[list[Shown]]:
-    """What each command lists. Raises KernelError."""
+    """Run a batch of commands and return the parsed JSON output of each. Raises KernelError on failure."""
     printed = run([tool, "-json", "-batch", "-"], commands)
     try:
         return [json.loads(line) for line in printed.splitlines() if line]
@@ -62,27 +62,27 @@ def show(tool: str, *commands: str) -> list[list[Shown]]:
 
 
 class Kernel:
-    """As it was when this was made. Raises KernelError."""
+    """A snapshot of the links and routes. Creating it raises KernelError if they cannot be read."""
 
     def __init__(self) -> None:
         links, routes = show("ip", "addr show", "route show table all")
         self.links: dict[str, Shown] = {link["ifname"]: link for link in links}
         self.own_routes = [route for route in routes if route.get("protocol") == str(PROTOCOL)]
         self._on_link: dict[Range, bool] = {}
-        for route in routes:  # of two for one range the better comes first
+        for route in routes:  # Of two routes to one CIDR, the preferred one is listed first.
             if table_of(route) == "main" and route.get("protocol") != str(PROTOCOL):
-                with contextlib.suppress(ValueError):  # `default`, or not of IP
+                with contextlib.suppress(ValueError):  # The destination is `default`, or is not IP.
                     self._on_link.setdefault(ipaddress.ip_network(route["dst"]), self._leads_to_neighbours(route))
         self._prefixes = sorted({(item.prefixlen, item.version) for item in self._on_link}, reverse=True)
 
     def _leads_to_neighbours(self, route: Shown) -> bool:
-        """A VPN's device has no gateway either, but takes no packet to a neighbour on behalf of others."""
+        """Return whether a route is on-link. A VPN device has no gateway either, but cannot carry pod traffic."""
         link = self.links.get(route.get("dev", ""), {})
         has_gateway = "gateway" in route or "via" in route
         return not has_gateway and link.get("link_type") in ("ether", "infiniband") and "NOARP" not in link["flags"]
 
     def is_on_link(self, address: Address) -> bool:
-        """Whether the best route to it passes no router."""
+        """Return whether the best route to the address has no gateway."""
         for length, version in self._prefixes:
             if version == address.version:
                 found = self._on_link.get(ipaddress.ip_network((address, length), strict=False))
@@ -91,7 +91,7 @@ class Kernel:
         return False
 
     def link_mtu(self, address: Address) -> int:
-        """Of the link that has this address."""
+        """Return the MTU of the link that has this address, or `USUAL_MTU` if none has it."""
         for name, link in self.links.items():
             if name != TUNNEL and "LOOPBACK" not in link["flags"] and address in addresses_of(link):
                 return int(link["mtu"])

@@ -1,4 +1,4 @@
-"""What a network plug-in that others install finds on a node, and what the Node tells of it."""
+"""Reports what a third-party CNI plugin needs on a node: a CNI configuration and kernel features."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 
 NOT_INSTALLED: Final = "NetworkPluginNotReady"
-"""The runtime's reason, which the message of the condition Ready repeats."""
+"""The container runtime's reason, which is repeated in the message of the node's Ready condition."""
 KERNEL_LACKS: Final = "argosy.dev/kernel-lacks"
-"""An annotation of nodes that leave their network to others: keys of `FEATURES`, with commas."""
+"""An annotation on nodes that use a third-party CNI plugin: the missing `FEATURES`, separated by commas."""
 FEATURES: Final = {
     "VXLAN": ("CONFIG_VXLAN", "the tunnels of flannel, Cilium and calico-vxlan.yaml"),
     "IPIP": ("CONFIG_NET_IPIP", "the tunnel of calico.yaml; calico-vxlan.yaml does without"),
@@ -25,11 +25,11 @@ FEATURES: Final = {
     "br_netfilter": ("CONFIG_BRIDGE_NETFILTER", "flannel"),
     "BPF": ("CONFIG_NET_CLS_BPF", "Cilium, and calico-bpf.yaml"),
 }
-"""Of the kernel: its option, and what needs it."""
+"""The config option of each kernel feature, and what needs the feature."""
 
 
 def is_awaited(node: JsonObject) -> bool:
-    """Whether the node is not Ready because it has no CNI configuration."""
+    """Return whether the node is not Ready because it has no CNI configuration."""
     ready = conditions.get(node, "Ready") or {}
     return ready.get("status") == "False" and NOT_INSTALLED in ready.get("message", "")
 
@@ -39,9 +39,9 @@ def lacked_by(node: JsonObject) -> list[str]:
 
 
 def kernel_lacks(paths: Sequence[str] = ()) -> list[str]:
-    """By the kernel's configuration; nothing where that is not to be found.
+    """Return the features missing from the kernel's configuration, or none if that cannot be read.
 
-    To try a feature would load its module, and some of those put a device into the machine's own network.
+    Probing a feature instead would load its module, and some modules add a device to the host's network.
     """
     for path in paths or ("/proc/config.gz", f"/boot/config-{os.uname().release}"):
         with contextlib.suppress(OSError), (gzip.open if path.endswith(".gz") else open)(path, "rb") as file:

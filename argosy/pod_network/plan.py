@@ -1,6 +1,6 @@
-"""Which way leads to the pods of each peer: straight to a peer on the same link, else through the tunnel. Pure.
+"""Plans the route to each peer's pods: direct if the peer is on the same link, otherwise through the tunnel. Pure.
 
-Both ends decide by themselves and exchange nothing: all that the tunnel needs of a peer follows from its address.
+Both ends decide independently and exchange nothing, because all that the tunnel needs follows from a peer's address.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 Range = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 OVERHEAD_BYTES: Final = {4: 50, 6: 70}
-"""Of the headers around a pod's packet, by the IP version that the tunnel runs over."""
+"""The size of the encapsulation headers, by the IP version that the tunnel runs over."""
 LEAST_IPV6_MTU: Final = 1280
 
 
@@ -37,17 +37,17 @@ class Peer:
 @dataclass(frozen=True)
 class Plan:
     direct: dict[Range, Address] = field(default_factory=dict)
-    """Pod range to the neighbour that has it."""
+    """Maps a pod CIDR to the on-link neighbor that hosts it."""
     tunnelled: dict[Range, Address] = field(default_factory=dict)
-    """Pod range to the tunnel's far end."""
+    """Maps a pod CIDR to its remote tunnel endpoint."""
     far: dict[Address, Address] = field(default_factory=dict)
-    """Each address of a peer behind the tunnel, to that peer's end of it. Empty: no tunnel is needed."""
+    """Maps each address of a tunneled peer to that peer's endpoint. If empty, no tunnel is needed."""
     members: frozenset[Address] = frozenset()
-    """Who may send into the tunnel."""
+    """The addresses that may send into the tunnel."""
 
 
 def peer_at(addresses: Iterable[str], pod_ranges: Iterable[str] = ()) -> Peer:
-    """What is no address or range is left out."""
+    """Build a peer from its addresses and pod CIDRs, skipping invalid ones."""
     found: list[Address] = []
     ranges: list[Range] = []
     for text in addresses:
@@ -56,7 +56,7 @@ def peer_at(addresses: Iterable[str], pod_ranges: Iterable[str] = ()) -> Peer:
     for text in pod_ranges:
         with contextlib.suppress(ValueError):
             ranges.append(ipaddress.ip_network(text))
-    # An IPv6 address may end in any text after a `%`, and these go into commands.
+    # An IPv6 address may have arbitrary text after a `%`, and these values end up in commands.
     plain = (item for item in found if "%" not in str(item))
     return Peer(tuple(plain), tuple(item for item in ranges if item.prefixlen and "%" not in str(item)))
 
@@ -70,7 +70,7 @@ def peer_of(node: JsonObject) -> Peer:
 
 
 def plan(own: Sequence[Address], peers: Iterable[Peer], is_on_link: Callable[[Address], bool]) -> Plan:
-    """The tunnel runs over the family of the first of `own`, and carries both."""
+    """Plan the routes to the peers. The tunnel runs over the IP family of `own[0]` and carries both families."""
     direct: dict[Range, Address] = {}
     tunnelled: dict[Range, Address] = {}
     far: dict[Address, Address] = {}
@@ -94,18 +94,18 @@ def plan(own: Sequence[Address], peers: Iterable[Peer], is_on_link: Callable[[Ad
 
 
 def mac_of(end: Address) -> str:
-    """Of the tunnel's device at that end."""
+    """Return the MAC address of the tunnel device at this endpoint."""
     tail = b"\xb8" + end.packed if end.version == 4 else hashlib.sha256(end.packed).digest()[:5]
     return (b"\x02" + tail).hex(":")
 
 
 def next_hop(end: Address, version: int) -> Address:
-    """What routes of that IP version name as their gateway. Nobody has to answer for it: its MAC is known."""
+    """Return the gateway for tunnel routes of this IP version. Its MAC is known, so no host needs to own it."""
     if version == 4 == end.version:
         return end
     return ipaddress.IPv6Address(bytes.fromhex("fe80" + "00" * 8 + mac_of(end).replace(":", "")))
 
 
 def tunnel_mtu(link_mtu: int, version: int, *, carries_ipv6: bool) -> int:
-    """On a link that is too small for IPv6 in a tunnel, IPv4 sends the packets around it in fragments."""
+    """Return the tunnel's MTU. If it must be raised to IPv6's minimum, the outer IPv4 packets are fragmented."""
     return max(link_mtu - OVERHEAD_BYTES[version], LEAST_IPV6_MTU if carries_ipv6 else 0)

@@ -1,4 +1,4 @@
-"""Keeps the routes of this network namespace to its peers' pods, and the tunnel while one of them needs it."""
+"""Maintains this network namespace's routes to its peers' pods, and the tunnel while any peer needs it."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ log = logs.get("pod_network.pod_routes")
 
 RETRY_MIN_S: Final = 1.0
 LOOK_AFTER_S: Final = 30.0
-"""Routes go when their link is down for a moment, and an MTU may change."""
+"""The resync period. Routes vanish when their link goes down briefly, and an MTU may change."""
 
 Place = tuple[str, Range]
-"""Of a route: table and destination."""
+"""A route's table and destination."""
 
 
 class PodRoutes:
-    """Of a node. `run` lasts until cancelled; what it made stays."""
+    """Maintains a node's routes until `run` is cancelled. The routes stay in place after that."""
 
     def __init__(self, own: Sequence[str], *, always_tunnel: bool = False) -> None:
         """`own` are this machine's addresses, the primary one first."""
@@ -38,7 +38,7 @@ class PodRoutes:
         self._due = asyncio.Event()
 
     def set_peer(self, name: str, peer: Peer | None) -> None:
-        """None: it is gone. One that is as before costs nothing."""
+        """Add or update a peer, or remove it if `peer` is None. An unchanged peer triggers no sync."""
         if peer == self._peers.get(name):
             return
         if peer is None:
@@ -54,7 +54,10 @@ class PodRoutes:
             self._due.set()
 
     async def run(self, failed: Callable[[str], None] = lambda _: None, *, looks_after: bool = True) -> None:
-        """Call it when all peers are known. Without `looks_after` only a tunnel is looked at from time to time."""
+        """Sync the routes until cancelled. Call this once all peers are known.
+
+        Without `looks_after`, the periodic resync runs only while there is a tunnel.
+        """
         retry_s = RETRY_MIN_S
         while True:
             self._due.clear()
@@ -71,7 +74,7 @@ class PodRoutes:
                     await self._due.wait()
 
     def apply(self, peers: Collection[Peer]) -> None:
-        """Make the kernel follow. Direct routes do not wait for a tunnel that fails. Raises KernelError."""
+        """Sync the routes and tunnel, or raise KernelError. Direct routes are set even if the tunnel fails."""
         kernel = Kernel()
         wanted, present = self._plan(peers, kernel), kernel.own_routes
         try:
@@ -89,7 +92,7 @@ class PodRoutes:
 
 
 class ControlPlaneRoutes(PodRoutes):
-    """Only those through the tunnel, and only while the machine is no node, whose routes serve it as well."""
+    """Maintains only tunnel routes, and only while the machine is not also a node, whose routes would suffice."""
 
     def apply(self, peers: Collection[Peer]) -> None:
         if not tunnel.has_link(POD_BRIDGE):
@@ -100,7 +103,7 @@ class ControlPlaneRoutes(PodRoutes):
 
 
 def _keep_routes(wanted: Plan, routes: Iterable[Shown]) -> None:
-    """`routes` are those of ours that the kernel has. Raises KernelError."""
+    """Change our current `routes` in the kernel to match the plan. Raises KernelError on failure."""
     present = {(table_of(route), ipaddress.ip_network(route["dst"])): _way(route) for route in routes}
     ways: dict[Place, tuple[tuple[str, bool], str]] = {
         ("main", pods): ((str(gateway), False), f"via {gateway} proto {PROTOCOL}")
@@ -123,5 +126,5 @@ def _keep_routes(wanted: Plan, routes: Iterable[Shown]) -> None:
 
 
 def _way(route: Shown) -> tuple[str, bool]:
-    """Its gateway, and whether that is in the tunnel."""
+    """Return a route's gateway and whether the route uses the tunnel."""
     return str(route.get("gateway") or route.get("via", {}).get("host")), route.get("dev") == TUNNEL

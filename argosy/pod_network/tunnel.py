@@ -1,8 +1,8 @@
-"""This machine's end of the VXLAN tunnel: its device, the far ends that it knows, and who may send into it.
+"""Manages this machine's end of the VXLAN tunnel: the device, its remote endpoints and the allowed senders.
 
-The device has the machine's own addresses, so pods see a node or an API server by the same address from near and far.
-Their answers must come back through the tunnel, as routers know no pods and clouds drop what they send: connections
-that came out of it are marked, and their answers are routed by a table of their own.
+The device has the machine's own addresses, so local and remote pods see a node or an API server at the same address.
+Their replies must return through the tunnel, because routers have no routes to pods and clouds drop packets from pod
+addresses. So connections that arrive through the tunnel are marked, and their replies use a separate routing table.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from argosy.pod_network.plan import Address, Plan, mac_of, next_hop, tunnel_mtu
 PORT: Final = 4789
 VNI: Final = 184
 ANSWERS: Final = 184
-"""The routing table for answers, and the priority of the rule that leads to it."""
+"""The routing table for replies, and the priority of the rule that selects it."""
 MARK: Final = 0x20000
 TABLE: Final = "inet argosy-tunnel"
 MISSING: Final = "this kernel lacks VXLAN (CONFIG_VXLAN), which pods of other segments are reached by"
@@ -51,7 +51,7 @@ _RULES: Final = """table {table} {{
     iifname "{bridge}" ct direction reply ct mark & {mark} != 0 meta mark set meta mark | {mark}
   }}
 }}"""
-"""Pods are kept from sending to a member's port, because masquerading would give them a member's address."""
+"""Pods may not send to a member's tunnel port, because masquerading would give them a member's address."""
 _ANSWER_RULE: Final = f"priority {ANSWERS} iif {POD_BRIDGE} fwmark {MARK:#x}/{MARK:#x} table {ANSWERS}"
 
 
@@ -69,15 +69,15 @@ def has_link(name: str) -> bool:
 
 class Tunnel:
     def __init__(self, own: Sequence[Address]) -> None:
-        """It runs from the first of this machine's addresses."""
+        """`own` holds this machine's addresses. The first is the local tunnel endpoint."""
         self._own = own
         self._rules = ""
-        """As last written."""
+        """The nftables rules that were last written."""
         self._narrow: dict[Address, int] = {}
-        """The MTU on the way to far ends, where a router has told of one."""
+        """The path MTU to each remote endpoint for which a router has reported one."""
 
     def keep(self, plan: Plan, kernel: Kernel) -> bool:
-        """Everything but routes; whether the device is new, and so has none. Raises KernelError."""
+        """Sync everything but the routes, or raise KernelError. Return whether the device is new, so has none."""
         end = self._own[0]
         versions = {item.version for item in self._own} | {pods.version for pods in plan.tunnelled}
         mtu = tunnel_mtu(self._path_mtu(plan, kernel), end.version, carries_ipv6=6 in versions)
@@ -95,8 +95,11 @@ class Tunnel:
         return is_new
 
     def _path_mtu(self, plan: Plan, kernel: Kernel) -> int:
-        """IPv4's routers cut up what is too large for the way ahead. IPv6's only say so, and the kernel, which
-        forgets it after ten minutes, does not tell pods. Raises KernelError."""
+        """Return the smallest known path MTU to the remote endpoints. Raises KernelError on failure.
+
+        IPv4 routers fragment oversized packets. IPv6 routers only report the MTU, which the kernel forgets after ten
+        minutes and does not pass on to pods.
+        """
         if self._own[0].version == 6:
             for route in json.loads(run(["ip", "-json", "-6", "route", "show", "cache"]) or "[]"):
                 for metrics in route.get("metrics", ()):
@@ -113,7 +116,7 @@ class Tunnel:
             ip="ip" if end.version == 4 else "ip6",
             own=end,
             members=", ".join(sorted(map(str, members))),
-            ours=f"udp dport {PORT} @th,96,24 {VNI}",  # the port may carry others' tunnels, too
+            ours=f"udp dport {PORT} @th,96,24 {VNI}",  # Other tunnels may share the port.
             bridge=POD_BRIDGE,
             device=TUNNEL,
             mark=MARK,
@@ -124,7 +127,7 @@ class Tunnel:
         self._rules = rules
 
     def _fits(self, link: Shown, mtu: int, versions: Collection[int]) -> bool:
-        """A device that was once too small for IPv6 has lost it."""
+        """Return whether the device can be kept. One whose MTU was ever too small for IPv6 has lost IPv6."""
         has_ipv6 = any(item["family"] == "inet6" for item in link["addr_info"])
         is_own = link["address"] == mac_of(self._own[0]) and addresses_of(link) == set(self._own)
         return is_own and "UP" in link["flags"] and (has_ipv6 or 6 not in versions or link["mtu"] == mtu)
@@ -139,7 +142,7 @@ class Tunnel:
             if "Unknown device type" in str(error):
                 raise KernelError(MISSING) from None
             raise
-        # Loose: peers' own addresses come out of it, though the route to them is another.
+        # Use loose reverse-path filtering: peers' own addresses arrive here, but are routed through another device.
         with contextlib.suppress(OSError):
             Path(f"/proc/sys/net/ipv4/conf/{TUNNEL}/rp_filter").write_text("2", encoding="ascii")
         flags = {4: "", 6: " nodad noprefixroute"}
@@ -154,7 +157,7 @@ def far_ends() -> dict[str, Address]:
 
 
 def _keep_ends(ends: Collection[Address], versions: Collection[int]) -> None:
-    """From a route's gateway to a MAC, and from that to the far end. Nothing is learnt, and nothing flooded."""
+    """Sync the static neighbor (gateway to MAC) and FDB (MAC to endpoint) entries. Nothing is learned or flooded."""
     known = far_ends()
     wanted = {mac_of(end): end for end in ends}
     lines = [f"fdb del {mac} dev {TUNNEL}" for mac in known.keys() - wanted.keys()]
@@ -169,7 +172,7 @@ def _keep_ends(ends: Collection[Address], versions: Collection[int]) -> None:
 
 
 def route_through(end: Address, version: int) -> str:
-    """The end of the command for a route of that IP version."""
+    """Return the trailing `ip route` arguments for a route of this IP version through the tunnel."""
     hop = next_hop(end, version)
     if hop.version == 4:
         return f"via {hop} dev {TUNNEL} onlink proto {PROTOCOL}"
@@ -177,7 +180,7 @@ def route_through(end: Address, version: int) -> str:
 
 
 def remove() -> None:
-    """With its routes. One that is not there is fine. Raises KernelError."""
+    """Remove the tunnel, if it exists, with its routes and rules. Raises KernelError on failure."""
     for version in (4, 6):
         with contextlib.suppress(KernelError):
             run(["ip", f"-{version}", "rule", "del", "priority", str(ANSWERS), "table", str(ANSWERS)])

@@ -1,5 +1,5 @@
-"""Recordings: what happened in a cluster, as a file (docs/guides/testing/recordings.md).
+"""Records what happens in a cluster to a file (docs/guides/testing/recordings.md).
 
-While a cluster is recorded, each of its processes that has something to tell writes a `part` into one `folder`. A
-`follower` merges the parts into the lines of a `file`, and a `history` says what there was at any moment.
+While recording is on, each contributing process writes a `part` into one directory (`folder`). A `follower` merges
+the parts into the lines of a `file`, and a `history` returns the cluster's state at any moment.
 """

@@ -1,4 +1,4 @@
-"""Lines of a recording from a container's log as runtimes write it: `TIME STREAM F|P TEXT`."""
+"""Converts container logs in the CRI format, `TIME STREAM F|P TEXT`, to the lines of a recording."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from argosy.recording.file_format import Line
 
 
 def lines(output: Line) -> Iterator[Line]:
-    """`output` has whole lines of a log's file as its `text`, and the fields that say whose it is."""
+    """Yield a `log` line for each entry in `output["text"]`, which holds whole lines. Other fields are copied."""
     begun: dict[str, str] = {}
-    """By stream: a runtime splits long lines, and marks all but the last piece with P."""
+    """The partial line of each stream. A runtime splits long lines and marks all but the last piece with P."""
     line = output
     for written in output["text"].removesuffix("\n").split("\n"):
         stamp, stream, tag, text = (*written.split(" ", 3), "", "", "")[:4]

@@ -1,4 +1,4 @@
-"""Makes the file's lines from merged ones: keys by resource, updates as patches, no credentials, times in order."""
+"""Converts merged lines to the file's form: keyed by resource, patches for updates, redacted and in time order."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from argosy.recording import patches, redaction
 from argosy.recording.file_format import Line
 
 MAX_PATCHES: Final = 32
-"""In a row: so many a reader applies at most to have an object."""
+"""The most consecutive patches for one object, which bounds a reader's work to rebuild it."""
 EARLIER_LOG_LINES: Final = 20
-"""Of each container, from before the beginning."""
+"""How many log lines from before the recording's start are kept for each container."""
 
 
 class Editor:
@@ -23,7 +23,7 @@ class Editor:
         self.last_s = round(begun_s, 6)
         self._redactor = redaction.RecordingRedactor()
         self._objects: dict[str, tuple[str, JsonObject, int]] = {}
-        """By the store's key: the file's key, the object, and how many patches led to it."""
+        """Maps an etcd key to the file's key, the object, and the number of patches since it was written in full."""
 
     def edit(self, lines: Iterable[Line]) -> Iterator[Line]:
         for line in self._redactor.redact(lines):
@@ -36,7 +36,7 @@ class Editor:
             yield edited
 
     def _of_object(self, line: Line) -> Line | None:
-        """None for a key of the store that is no object."""
+        """Convert an `object` or `change` line. Return None if its etcd key does not hold an API object."""
         known = self._objects.pop(line["key"], None)
         edited = {name: value for name, value in line.items() if name != "object"}
         if "object" not in line:
@@ -61,7 +61,7 @@ def _decode(raw: bytes, revision: int) -> JsonObject | None:
 
 
 def _key(stored: str, obj: JsonObject) -> str:
-    """`/registry/apps/deployments/default/web` is `deployments.apps/default/web`."""
+    """Convert an etcd key such as `/registry/apps/deployments/default/web` to `deployments.apps/default/web`."""
     group = obj["apiVersion"].rpartition("/")[0]
     path = stored.removeprefix("/registry/")
     if not group:
@@ -71,7 +71,7 @@ def _key(stored: str, obj: JsonObject) -> str:
 
 
 def cut(lines: Iterable[Line], since_s: float) -> Iterator[Line]:
-    """Merged lines, with those up to that moment summed up to how things stood then."""
+    """Yield the merged lines, replacing those up to `since_s` with the state at that moment."""
     standing: dict[tuple[str, str], Line] = {}
     earlier_logs: dict[tuple[str, str], deque[Line]] = {}
     rest = iter(lines)
@@ -86,7 +86,7 @@ def cut(lines: Iterable[Line], since_s: float) -> Iterator[Line]:
                 whose = line["pod"], line["container"]
                 earlier_logs.setdefault(whose, deque(maxlen=EARLIER_LOG_LINES)).append(line)
             case "log" | "step":
-                first.append(line)  # a test's, which may have begun before its cluster
+                first.append(line)  # These come from a test, which may have started before its cluster.
     yield from standing.values()
     for (pod, _), end in earlier_logs.items():
         if ("object", f"/registry/pods/{pod}") in standing:
@@ -96,7 +96,7 @@ def cut(lines: Iterable[Line], since_s: float) -> Iterator[Line]:
 
 
 def note_standing(standing: dict[tuple[str, str], Line], line: Line) -> None:
-    """Keep `standing` the objects, processes and faults with which a recording would begin after this line."""
+    """Update `standing`, the objects, processes and faults that a recording starting after this line begins with."""
     match line["type"]:
         case "object" | "change" if "object" in line:
             kept = {name: line[name] for name in ("t", "key", "rev", "object")}

@@ -1,4 +1,4 @@
-"""The file of a recording: JSON lines, compressed or not, read up to the last whole line wherever it was cut off."""
+"""Reads and writes recording files: JSON lines, optionally gzipped. A cut file is read to its last whole line."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ Path = str | os.PathLike[str]
 
 
 def write(path: Path, lines: Iterable[Line]) -> None:
-    """For its owner only, and compressed if the name ends in `.gz`. Raises OSError."""
+    """Write a recording that only its owner can read, gzipped if the name ends in `.gz`. May raise OSError."""
     packer = zlib.compressobj(wbits=_GZIP) if os.fspath(path).lower().endswith(".gz") else None
     with open(path, "wb", opener=private_files.opener) as file:
         for line in lines:
@@ -41,7 +41,7 @@ def write(path: Path, lines: Iterable[Line]) -> None:
 
 
 def read(path: Path) -> Iterator[Line]:
-    """The lines of a file, or of the folder that a recording is being made in. Raises RecordingError, OSError."""
+    """Yield the lines of a recording file or directory. Raises RecordingError or OSError if it is unreadable."""
     name = os.fspath(path)
     if os.path.isdir(name):
         from argosy.recording import follower
@@ -113,7 +113,7 @@ def _texts(name: str, file: BinaryIO) -> Iterator[tuple[int, bytes]]:
 
 
 def _chunks(name: str, file: BinaryIO) -> Iterator[bytes]:
-    """By zlib, as `gzip` keeps back what it has unpacked of a file that was cut off."""
+    """Yield the file's decompressed content. This uses zlib, because `gzip` withholds data from a truncated file."""
     chunk = file.read(CHUNK_BYTES)
     unpacker = zlib.decompressobj(_GZIP) if chunk.startswith(_GZIP_MAGIC) else None
     while chunk:

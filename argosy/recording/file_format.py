@@ -20,10 +20,10 @@ class RecordingError(UserError):
 
 
 def encode(line: Line) -> bytes:
-    """With its line end."""
+    """Encode a line as JSON with a trailing newline."""
     try:
         return msgspec.json.encode(line) + b"\n"
-    except UnicodeEncodeError:  # half a surrogate pair, as Python makes of bytes that are no UTF-8
+    except UnicodeEncodeError:  # A lone surrogate, which Python produces for bytes that are not UTF-8.
         return json.dumps(line, ensure_ascii=False).encode(errors="replace") + b"\n"
 
 

@@ -1,4 +1,4 @@
-"""The folder in which a recording is made: a file that says whether it is on, and the segments of its parts."""
+"""The directory of a recording in progress: a settings file that says whether it is on, and its parts' segments."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ SETTINGS: Final = "recording.json"
 DEFAULT_LIMIT_BYTES: Final = 256 << 20
 LEAST_LIMIT_BYTES: Final = 1 << 20
 MACHINE: Final = "machine"
-"""The part with processes, faults and what nodes use."""
+"""The part that holds processes, faults and the nodes' resource usage."""
 LOGS: Final = "logs"
-"""The part with containers' logs. All others are API servers'."""
+"""The part that holds container logs. Parts other than these two belong to API servers."""
 _SHARES: Final = {MACHINE: 0.05, LOGS: 0.2}
-"""Of the limit. Each part has its own, so that a container that floods its log pushes out no object."""
+"""Each part's share of the size limit. Separate shares keep a flood of logs from evicting objects."""
 _SEGMENT: Final = re.compile(r"(.+)\.(\d+)\.jsonl")
 
 
@@ -29,12 +29,12 @@ _SEGMENT: Final = re.compile(r"(.+)\.(\d+)\.jsonl")
 class Settings:
     cluster: str
     begun_s: float
-    """Unix seconds; it tells one recording from the next."""
+    """The start time in Unix seconds, which also identifies the recording."""
     limit_bytes: int = DEFAULT_LIMIT_BYTES
     api_servers: int = 1
     ended_s: float | None = None
     missing_s: float | None = None
-    """Where no API server answered at the end: when one last wrote."""
+    """When an API server last wrote, if none responded at the end of the recording."""
     version: int = VERSION
 
     def share_bytes(self, part: str) -> int:
@@ -43,7 +43,7 @@ class Settings:
 
 
 def settings(folder: str) -> Settings | None:
-    """None where nothing was recorded. Raises RecordingError, OSError."""
+    """Return the settings, or None if nothing was recorded. Raises RecordingError or OSError if unreadable."""
     try:
         with open(f"{folder}/{SETTINGS}", "rb") as file:
             return msgspec.json.decode(file.read(), type=Settings)
@@ -54,13 +54,13 @@ def settings(folder: str) -> Settings | None:
 
 
 def in_force(folder: str) -> Settings | None:
-    """Those of a recording that is on. Raises RecordingError, OSError."""
+    """Return the settings if recording is on, or else None. Raises RecordingError or OSError if unreadable."""
     found = settings(folder)
     return found if found is not None and found.ended_s is None else None
 
 
 def begin(folder: str, new: Settings) -> None:
-    """In the place of the recording that is there. Raises OSError."""
+    """Start a new recording, deleting the previous one. Raises OSError on failure."""
     os.makedirs(folder, mode=0o700, exist_ok=True)
     # The settings go first, so that a recording that has lost some of its segments cannot be saved.
     atomic_file.remove(f"{folder}/{SETTINGS}")
@@ -72,12 +72,12 @@ def begin(folder: str, new: Settings) -> None:
 
 
 def put(folder: str, new: Settings) -> None:
-    """Raises OSError."""
+    """Write the settings atomically. Raises OSError on failure."""
     atomic_file.write(f"{folder}/{SETTINGS}", msgspec.json.encode(new), 0o600)
 
 
 def segments(folder: str) -> dict[str, list[int]]:
-    """Their numbers by part, oldest first. Raises OSError."""
+    """Return each part's segment numbers, oldest first. Raises OSError if the directory cannot be listed."""
     found: dict[str, list[int]] = {}
     for name in sorted(os.listdir(folder)):
         if match := _SEGMENT.fullmatch(name):

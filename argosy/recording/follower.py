@@ -1,4 +1,4 @@
-"""The lines of a recording from the parts in its folder: all at once, or as they come."""
+"""Merges the parts in a recording's directory into the recording's lines, all at once or as they arrive."""
 
 from __future__ import annotations
 
@@ -19,37 +19,37 @@ from argosy.recording.revisions import Revisions
 from argosy.recording.segments import Segments
 
 SETTLE_S: Final = FLUSH_S + 0.2
-"""So long a line that is followed waits for what other parts have to say of its time: its author, above all."""
+"""How long a followed line is held back for other parts' lines of the same time, above all for its author."""
 _TIME: Final = itemgetter("t")
 _WHAT: Final = {folder.LOGS: "logs", folder.MACHINE: "processes"}
 
 
 class _Merge:
-    """All parts in the order of time."""
+    """Merges all parts in time order."""
 
     def __init__(self, path: str, settings: Settings | None = None) -> None:
-        """Raises RecordingError, OSError."""
+        """Open the recording. Raises RecordingError or OSError if it is missing or unreadable."""
         found = settings or folder.settings(path)
         if found is None:
             raise RecordingError(f"{path} has no recording")
         check_first(path, {"type": "recording", "version": found.version})
         self.settings: Settings = found
         self.begun_s: float | None = None
-        """Of the oldest state of objects that is kept; known with the first lines."""
+        """The time of the oldest retained state of the objects. It is None until the first lines are taken."""
         self._segments = Segments(path, found.begun_s)
         self._revisions = Revisions()
         self._others: list[Line] = []
         self._heard_s: dict[str, float] = {}
-        """When a part last wrote."""
+        """When each part last wrote."""
         self._logged_s: dict[tuple[str, str, int], float] = {}
-        """The time of each log's last line,"""
+        """The time of each container log's last line."""
         self._repeated_s: dict[tuple[str, str, int], float] = {}
-        """and what it was when the supervisor started again, which then reads the logs' ends once more."""
+        """A copy of `_logged_s` from the supervisor's last restart, after which it reads the logs' tails again."""
         self._standing: dict[tuple[str, str], Line] = {}
-        """The last line of each process and fault: every segment repeats them."""
+        """The last line of each process and fault. Every segment repeats these, so duplicates are dropped."""
 
     def take(self, until_s: float, further: Iterable[Line] = ()) -> Iterator[Line]:
-        """Raises OSError."""
+        """Return the new lines up to `until_s`, merged with `further`. Raises OSError if reading fails."""
         for part, line in self._segments.read():
             self._add(part, line)
         objects = self._revisions.take(until_s)
@@ -83,7 +83,7 @@ class _Merge:
         self._heard_s[part] = line.get("t") or self._heard_s[part]
 
     def _resume(self, part: str, segment: Line) -> None:
-        """A part of the supervisor's begins anew."""
+        """Handle a break in one of the supervisor's parts, adding a `gap` line if something was lost."""
         if segment["lost"] or segment["failed"]:
             cause = "they made room for later ones" if segment["lost"] else "they could not be written"
             text = f"{_WHAT[part]} are missing: {cause}"
@@ -108,10 +108,10 @@ class _Merge:
 
 
 class Follower:
-    """Follows the recording that a folder has now; one that is started later takes another follower."""
+    """Follows a directory's current recording. A recording that starts later needs a new follower."""
 
     def __init__(self, path: str, clock: Clock | None = None) -> None:
-        """Raises RecordingError, OSError."""
+        """Open the recording. Raises RecordingError or OSError if it is missing or unreadable."""
         self._path = path
         self._clock = clock or RealClock()
         self._merge = _Merge(path)
@@ -119,7 +119,7 @@ class Follower:
         self.has_ended = False
 
     def read(self) -> list[Line]:
-        """What came since the last call, from the first line on; `end` once it is stopped. Raises OSError."""
+        """Return the lines added since the last call, with `end` last once recording stops. May raise OSError."""
         if self.has_ended:
             return []
         now_s, found = self._clock.now(), folder.settings(self._path)
@@ -143,10 +143,11 @@ class Follower:
 def whole(
     path: str, settings: Settings | None = None, since_s: float = 0.0, title: str = "", further: Iterable[Line] = ()
 ) -> Iterator[Line]:
-    """All that a folder has, with `further` lines in their places. Raises RecordingError, OSError.
+    """Yield the whole recording in a directory, with the `further` lines merged in by time.
 
-    It begins no earlier than `since_s`, with the state of that moment. It has an `end` only if `settings`, by default
-    the folder's, have one: nobody knows otherwise whether its writers were done.
+    The result starts no earlier than `since_s`, with the state at that moment. It has an `end` line only if
+    `settings` (by default the directory's) have an end time, because otherwise the writers may not have finished.
+    Raises RecordingError or OSError if the recording is missing or unreadable.
     """
     merge = _Merge(path, settings)
     merged = merge.take(math.inf, further)

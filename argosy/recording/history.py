@@ -1,4 +1,4 @@
-"""A recording in memory, asked what there was at a moment."""
+"""Holds a recording in memory and returns the cluster's state at any moment of it."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from argosy.why.snapshot import EVERY_KIND, LogKey, Snapshot, kind_name
 
 DEFINITIONS: Final = "customresourcedefinitions.apiextensions.k8s.io"
 LOG_LINES: Final = 100
-"""Of each log, for who explains."""
+"""How many of each log's last lines go into a snapshot for `argosy.why`."""
 _TIME: Final = itemgetter("t")
 
 
 def resolved(lines: Iterable[Line], objects: dict[str, JsonObject] | None = None) -> Iterator[Line]:
-    """The same lines, with a whole `object` beside each `patch`. `objects` carries the state from call to call."""
+    """Yield the lines, adding the whole `object` to each `patch`. `objects` carries the state between calls."""
     objects = {} if objects is None else objects
     for line in lines:
         if "patch" in line:
@@ -35,13 +35,13 @@ def resolved(lines: Iterable[Line], objects: dict[str, JsonObject] | None = None
 
 
 class History:
-    """Moments are Unix seconds; what happened at one is part of it. What it gives must not be changed."""
+    """An indexed recording. Times are Unix seconds and inclusive. Callers must not modify the results."""
 
     def __init__(self, lines: Iterable[Line] = ()) -> None:
         self.lines: list[Line] = []
         self._by_key: dict[str, list[Line]] = {}
         self._logs: dict[tuple[str, str, int], list[Line]] = {}
-        """By a pod's uid, container and restart."""
+        """The log lines by pod UID, container name and restart count."""
         for line in lines:
             self.add(line)
 
@@ -61,7 +61,7 @@ class History:
         return float(self.lines[-1]["t"])
 
     def all_keys(self) -> Iterable[str]:
-        """Of every object that there ever was."""
+        """Return the key of every object that ever existed in the recording."""
         return self._by_key.keys()
 
     def lines_of(self, key: str) -> list[Line]:
@@ -83,23 +83,23 @@ class History:
         return obj
 
     def objects(self, t: float, resource: str = "") -> dict[str, JsonObject]:
-        """By their keys; all, or those of a resource such as `deployments.apps`."""
+        """Return the objects at time `t` by key, optionally only those of a resource such as `deployments.apps`."""
         prefix = resource and f"{resource}/"
         found = ((key, self.object(key, t)) for key in self._by_key if key.startswith(prefix))
         return {key: obj for key, obj in found if obj is not None}
 
     def log(self, pod: JsonObject, container: str, t: float, *, previous: bool = False) -> list[Line]:
-        """Up to then, as `kubectl logs` would choose it: of the container's last start, or of the one before."""
+        """Return the log up to `t` of the container's last or previous run, chosen as `kubectl logs` would."""
         status = meta.status(pod)
         listed = [item for name in ("initContainerStatuses", "containerStatuses") for item in status.get(name) or ()]
         found: JsonObject = next((item for item in listed if item.get("name") == container), {})
-        # Of one that waits to be started again, the last start is the previous one, too.
+        # While a container waits to restart, its last run is also the previous one.
         restart = found.get("restartCount", 0) - (previous and "waiting" not in found.get("state", {}))
         lines = self._logs.get((meta.uid(pod), container, restart), [])
         return lines[: bisect.bisect(lines, t, key=_TIME)]
 
     def snapshot(self, t: float) -> Snapshot:
-        """What `argosy.why` needs to explain that moment."""
+        """Return the snapshot that `argosy.why` needs to explain the cluster at time `t`."""
         objects = self.objects(t)
         logs = {
             LogKey(meta.namespace(pod), meta.name(pod), container, previous): [
@@ -118,5 +118,5 @@ class History:
 
 
 def containers(pod: JsonObject) -> list[str]:
-    """Their names, in the order in which they start."""
+    """Return the names of a pod's containers in start order."""
     return [item["name"] for name in ("initContainers", "containers") for item in meta.spec(pod).get(name) or ()]

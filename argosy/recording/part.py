@@ -1,8 +1,8 @@
-"""What one process writes of a recording: numbered segments of JSON lines, of which the oldest go at a limit.
+"""Writes one process's part of a recording: numbered segments of JSON lines, the oldest deleted at a size limit.
 
-Each segment begins with the state that its lines change, so that any of them can be the first. Nothing is synced: a
-recording outlives its process, not its machine. Whatever fails here never reaches the cluster: the part begins a new
-segment that does not continue the last, and readers see a gap.
+Each segment begins with the full state, so any segment can be the first. Nothing is synced to disk: a recording
+survives a process crash but not a machine crash. A failure here never affects the cluster. The part starts a new
+segment that does not continue the last one, and readers see a gap.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from argosy.recording.file_format import RecordingError, encode
 from argosy.recording.folder import Settings
 
 FLUSH_S: Final = 0.2
-"""So long lines wait for others: a system call for each would cost more than all the rest."""
+"""How long lines are buffered. A system call per line would cost more than all the other work."""
 MOST_WAITING: Final = 256
 SEGMENTS: Final = 4
-"""Of a part's share."""
+"""The number of segments into which a part's share of the size limit is divided."""
 RETRY_S: Final = 5.0
 log = logs.get("recording.part")
 
@@ -30,7 +30,7 @@ State = Callable[[], Iterable[bytes]]
 
 
 class Part:
-    """`path` is `FOLDER/NAME`. Clock and disk are the machine's own by default, whatever faults a process has."""
+    """The writer of the part at `DIRECTORY/NAME`. By default it uses the real clock and disk, without faults."""
 
     def __init__(
         self, path: str, clock: Clock | None = None, disk: Disk | None = None, flush_s: float = FLUSH_S
@@ -39,7 +39,7 @@ class Part:
         self.folder, self.name = os.path.split(path)
         self.clock: Clock = clock or RealClock()
         self.state: State = tuple
-        """The lines with which a segment begins. It has all that was added before."""
+        """Returns the lines that begin a segment. They must reflect everything that was added before."""
         self._disk = disk or RealDisk()
         self._flush_s = flush_s
         self._settings: Settings | None = None
@@ -60,7 +60,7 @@ class Part:
         return self.is_on and self._file is None
 
     def look(self) -> bool:
-        """Write what waits, and go by what the folder says now; whether that begins a recording."""
+        """Flush, then apply the directory's current settings. Return whether that starts a recording."""
         self.flush()
         try:
             found = folder.in_force(self.folder)
@@ -76,7 +76,7 @@ class Part:
         return found is not None
 
     def add(self, lines: bytes | Callable[[], bytes]) -> None:
-        """Whole lines with their ends, or what makes them when they are written: many in a row cost far less."""
+        """Buffer newline-terminated lines, or a function that builds them at flush time, which is cheaper in bulk."""
         self._waiting.append(lines)
         if not self._flush_s or len(self._waiting) >= MOST_WAITING:
             self.flush()
@@ -91,7 +91,7 @@ class Part:
             self._begin_segment(continues=False)
 
     def begin_anew(self) -> None:
-        """Something was missed: go on from the state."""
+        """Start a new segment from the current state, because some changes were missed."""
         self._write_waiting()
         self._begin_segment(continues=False)
 
@@ -115,7 +115,7 @@ class Part:
             self._fail(error)
 
     def _begin_segment(self, *, continues: bool) -> None:
-        """It has its name once its state is whole; only then do older ones go."""
+        """Start a segment. It gets its final name, and older ones are deleted, only once its state is written."""
         assert self._settings is not None
         self._close_file()
         head = {"type": "segment", "t": self.clock.now(), "of": self._settings.begun_s, "continues": continues}

@@ -1,4 +1,4 @@
-"""JSON merge patches (RFC 7386), by which a recording tells an update. Objects are never changed in place."""
+"""JSON merge patches (RFC 7386), with which a recording stores updates. Objects are never modified in place."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from argosy.objects.types import JsonObject
 
 
 def between(old: JsonObject, new: JsonObject) -> JsonObject | None:
-    """What makes `new` of `old`; None where no merge patch does, as it takes a null for a removal."""
+    """Return the patch from `old` to `new`, or None if it would need to set a null, which means removal."""
     patch: JsonObject = dict.fromkeys(key for key in old if key not in new)
     for key, value in new.items():
         before = old.get(key)
@@ -30,7 +30,7 @@ def between(old: JsonObject, new: JsonObject) -> JsonObject | None:
 
 
 def apply(old: Any, patch: JsonObject) -> JsonObject:
-    """It shares with `old` what stays."""
+    """Return `old` with the patch applied. Unchanged values are shared with `old`."""
     new = dict(old) if isinstance(old, dict) else {}
     for key, value in patch.items():
         if value is None:
@@ -41,5 +41,5 @@ def apply(old: Any, patch: JsonObject) -> JsonObject:
 
 
 def _is_same(one: Any, other: Any) -> bool:
-    """Python takes true for 1."""
+    """Return whether two values are equal as JSON. Python's `==` treats True and 1 as equal."""
     return bool(one == other) and (isinstance(one, str) or msgspec.json.encode(one) == msgspec.json.encode(other))

@@ -20,21 +20,21 @@ from argosy.recording.credentials import LEFT_OUT as LEFT_OUT
 from argosy.recording.text_redaction import LineRedactor, redact_text, without_key_end
 
 SHORTEST_VALUE: Final = 6
-"""What is shorter stands in other texts by chance."""
+"""Shorter values are not searched for, because they occur in other text by chance."""
 _DATA: Final = ("data", "stringData")
 _COPY: Final = re.compile(r"applied|original", re.IGNORECASE)
-"""In the names of annotations in which tools keep what they sent, some of them compressed."""
+"""Matches the names of annotations in which tools keep a copy of what they sent, sometimes compressed."""
 _MAX_COMPARED_CHARS: Final = 1 << 24
 """Searching annotations for values costs their product. Beyond this, all annotations are left out instead."""
 _MAX_JSON_LEVELS: Final = 3
-"""How often JSON within a string is parsed, within itself."""
+"""The deepest nesting of JSON within strings that is parsed."""
 _MAX_STREAMS: Final = 4096
 _OWN_FIELDS: Final = ("type", "key", "pod", "uid", "container")
 """The fields of a line that identify something. They hold no credentials."""
 
 
 def secret(obj: JsonObject) -> JsonObject:
-    """A Secret with its keys but none of their values, nor annotations that repeat them."""
+    """Return a Secret with its keys but without their values or any annotations that repeat them."""
     bare = dict(obj)
     values: list[str] = []
     for field in _DATA:
@@ -60,7 +60,7 @@ def _forms(value: str) -> list[str]:
 
 def _repeats(name: str, text: str, values: list[str]) -> bool:
     if name.startswith("kubernetes.io/service-account."):
-        return False  # its token's Secret has the namespace among its data, and the account may be named after that
+        return False  # A token Secret's data includes the namespace, which may also be the account's name.
     has_data = any(f'"{field}"' in text for field in _DATA)
     return has_data or _COPY.search(name) is not None or any(value in text for value in values)
 

@@ -1,7 +1,8 @@
-"""One history of objects from the parts of all API servers.
+"""Merges the parts of all API servers into one history of objects.
 
-Each server tells every change, as its cache gets it from the store, and the authors of those that it wrote itself. So
-changes are put in the store's order and taken once, and what one server missed is a gap only if the others did, too.
+Each server records every change that its watch cache receives from etcd, and the authors of the changes that it wrote
+itself. Changes are sorted by etcd revision and deduplicated, so a change that one server missed is a gap only if all
+servers missed it.
 """
 
 from __future__ import annotations
@@ -15,15 +16,15 @@ from argosy.recording.file_format import Line
 
 AUTHOR: Final = ("user", "manager", "verb", "subresource")
 TYPES: Final = ("state", "object", "change", "author", "reached")
-"""Of the lines that are merged here."""
+"""The line types that this module merges."""
 
 Position = tuple[int, int]
-"""How often the store has begun again, as one in memory does, and its revision."""
+"""The number of times that etcd was reset, as an in-memory etcd is on restart, and its revision."""
 
 
 @dataclass
 class _Run:
-    """What a server followed without a break: its state at `revision`, and every change up to `reached`."""
+    """One server's uninterrupted record: its state at `revision` and every change up to `reached`."""
 
     t: float
     revision: int
@@ -32,27 +33,27 @@ class _Run:
 
 
 class Revisions:
-    """`add` takes each part's lines in their order; `take` gives `object`, `change` and `gap` lines.
+    """The merger. `add` takes each part's lines in order, and `take` returns `object`, `change` and `gap` lines.
 
-    Their keys are still the store's, and their objects whole and not decoded.
+    The returned lines still have etcd keys, and their objects are whole and not decoded.
     """
 
     def __init__(self) -> None:
         self._runs: list[_Run] = []
         self._current: dict[str, _Run] = {}
         self._continuing: set[str] = set()
-        """Parts whose next state says nothing new."""
+        """The parts whose current segment continues the previous one, so its initial state is redundant."""
         self._waiting: list[Line | _Run] = []
         self._authors: list[Line] = []
         self._resets_s: list[float] = []
         self._position: Position | None = None
         self._keys: set[str] = set()
-        """Those that were changed at `_position`: a transaction may write several."""
+        """The keys changed at `_position`. One transaction may write several."""
         self._known: dict[str, int] = {}
-        """The revision of every object that there is."""
+        """The revision of every existing object."""
         self._last_s = 0.0
         self.begun_s: float | None = None
-        """The time of the first state, once that is taken."""
+        """The time of the first state, once it has been taken."""
 
     def begin_segment(self, part: str, *, continues: bool) -> None:
         (self._continuing.add if continues else self._continuing.discard)(part)
@@ -76,7 +77,7 @@ class Revisions:
                 self._authors.append(line)
 
     def take(self, until_s: float) -> list[Line]:
-        """What happened until then, in order."""
+        """Return the lines up to `until_s` in order, and remove them from the queue."""
         self._waiting.sort(key=self._order)
         due = next((at for at, item in enumerate(self._waiting) if _time(item) > until_s), len(self._waiting))
         authors = {self._at(line["t"], line["rev"]): line for line in self._authors}
@@ -91,7 +92,7 @@ class Revisions:
         return bisect.bisect(self._resets_s, t), revision
 
     def _order(self, item: Line | _Run) -> tuple[Position, bool, float]:
-        """A state comes after the changes of its revision, and who saw a change first tells its time."""
+        """Return the sort key. A state follows the changes of its revision; a change's earliest sighting wins."""
         if isinstance(item, _Run):
             return self._at(item.t, item.revision), True, item.t
         return self._at(item["t"], item["rev"]), False, item["t"]
@@ -115,7 +116,7 @@ class Revisions:
         yield {**line, "t": self._last_s, "op": op, **{name: author[name] for name in AUTHOR if author.get(name)}}
 
     def _resume(self, run: _Run) -> Iterator[Line]:
-        """The first state; of a later one what differs, if no other server has told the changes up to it."""
+        """Yield the first state in full, and a later one as a gap and differences unless another server covers it."""
         objects, run.objects = run.objects, []
         at = self._at(run.t, run.revision)
         if self._position is not None and (at <= self._position or self._is_covered(run)):

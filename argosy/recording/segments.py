@@ -1,4 +1,4 @@
-"""Reads the segments of a folder's parts as they grow, each line once."""
+"""Reads the segments in a recording's directory as they grow, returning each line once."""
 
 from __future__ import annotations
 
@@ -16,16 +16,16 @@ _LAZY: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
 
 @dataclass
 class _Place:
-    """How far a part is read."""
+    """The read position in one part."""
 
     number: int = 0
     offset_bytes: int = 0
     is_whole: bool = False
-    """Nothing is missing between the start of that segment and there."""
+    """Whether every line from the start of the segment to this position was readable."""
 
 
 class Segments:
-    """A line's `object` stays a `msgspec.Raw`: most are those of another API server again, or are never asked for."""
+    """A reader of all parts. It leaves each `object` a `msgspec.Raw`, because most are duplicates or never used."""
 
     def __init__(self, path: str, begun_s: float) -> None:
         self._folder = path
@@ -33,9 +33,10 @@ class Segments:
         self._places: dict[str, _Place] = {}
 
     def read(self) -> Iterator[tuple[str, Line]]:
-        """What is new, with its part's name. Raises OSError.
+        """Yield each new line with its part's name. Raises OSError if reading fails.
 
-        A `segment` line `continues` only if all before it was read; it has `lost` if earlier ones are gone unread.
+        A `segment` line has `continues` set only if everything before it was read, and `lost` set if earlier segments
+        were deleted unread.
         """
         for part, numbers in folder.segments(self._folder).items():
             place = self._places.setdefault(part, _Place())
@@ -57,7 +58,7 @@ class Segments:
                 line = _decode(text)
                 if offset_bytes == 0:
                     if line is None or line.get("of") != self._begun_s:
-                        return  # of a process that has not yet heard of this recording
+                        return  # Its process has not yet been notified of this recording.
                     line["lost"] = number != place.number + 1
                     line["continues"] = line["continues"] and place.is_whole and not line["lost"]
                     place.number, place.is_whole = number, True

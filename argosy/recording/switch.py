@@ -1,7 +1,8 @@
-"""How a process is told to look at a recording's folder: a Unix socket there, which only the folder's owner reaches.
+"""Notifies processes of changes to a recording, through Unix sockets in its owner-only directory.
 
-Whoever starts, stops or saves a recording calls every socket, and hears from each process once that has written all
-it knows. A call may bring lines for it to add. Nobody polls, so a cluster that is not recorded does nothing for it.
+A command that starts, stops or saves a recording calls every socket, and each process replies once it has flushed
+everything. A call may carry a line for the process to add. Nothing polls, so this costs nothing while recording is
+off.
 """
 
 from __future__ import annotations
@@ -25,12 +26,12 @@ _DONE: Final = b"done"
 log = logs.get("recording.switch")
 
 Look = Callable[[bytes], Awaitable[bool]]
-"""Takes the line that a call brought, if any; gives whether all is written."""
+"""Handles a call. It receives the call's line, if any, and returns whether everything is written."""
 
 
 async def serve(folder: str, name: str, look: Look) -> asyncio.Server | None:
-    """None where the folder cannot have a socket: the cluster runs all the same."""
-    import asyncio  # commands that only call need none
+    """Listen on this process's socket. Return None if that fails, because the cluster must run anyway."""
+    import asyncio  # Commands that only make calls do not need asyncio.
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError, ValueError):
@@ -45,12 +46,12 @@ async def serve(folder: str, name: str, look: Look) -> asyncio.Server | None:
         except OSError as error:
             log.error("cannot be told to record", folder=folder, error=error)
             return None
-        weakref.finalize(server, held.pop_all().close)  # a server removes its socket by that address at the end
+        weakref.finalize(server, held.pop_all().close)  # On close, the server unlinks its socket by that address.
         return server
 
 
 def call(folder: str, name: str, line: bytes = b"\n", timeout_s: float = TIMEOUT_S) -> bool:
-    """Whether that process has written all it knows. One that hangs finds the call when it goes on."""
+    """Call a process and return whether it has flushed. A hung process handles the call when it resumes."""
     try:
         with _address(folder, name) as address, socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as link:
             link.settimeout(timeout_s)
@@ -62,7 +63,7 @@ def call(folder: str, name: str, line: bytes = b"\n", timeout_s: float = TIMEOUT
 
 
 def call_all(folder: str) -> list[str]:
-    """The names of those that have written all they know."""
+    """Call every process and return the names of those that have flushed."""
     from concurrent.futures import ThreadPoolExecutor
 
     found = sorted(os.listdir(folder)) if os.path.isdir(folder) else []
@@ -74,7 +75,7 @@ def call_all(folder: str) -> list[str]:
 
 @contextlib.contextmanager
 def _address(folder: str, name: str) -> Iterator[str]:
-    """By way of /proc: a socket's address has room for 107 bytes, and a home folder may be longer."""
+    """Yield the socket's path through /proc, because the real path may exceed the limit of 107 bytes."""
     fd = os.open(folder, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         yield f"/proc/self/fd/{fd}/{name}{_SUFFIX}"

@@ -1,1 +1,1 @@
-"""The page that shows a recording or a running cluster; docs/internals/web-ui.md says how it is put together."""
+"""The web UI, which shows a recording or a running cluster. See docs/internals/web-ui.md for its design."""

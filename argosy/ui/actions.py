@@ -1,6 +1,6 @@
-"""What the page can do to a live cluster. Each action is a command line, which the page shows before it is run.
+"""The actions that the web UI can run on a live cluster. Each is a command line that the UI shows first.
 
-The page sends an action's name and values, never words of a command: these come from the table here.
+The browser sends only an action's name and values. The command's words always come from the table here.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ _DURATION: Final = r"([0-9]{1,6}(\.[0-9]{1,3})?(ms|s|m|h)){1,3}"
 
 
 class Value(NamedTuple):
-    """No pattern lets a value be taken for a flag."""
+    """A parameter of an action. No pattern allows a value that a command would parse as a flag."""
 
     pattern: str
     expected: str
     label: str = ""
-    """Empty for what the page knows without asking."""
+    """The form field's label. It is empty for values that the UI fills in itself."""
     preset: str = ""
 
 
@@ -49,10 +49,10 @@ VALUES: Final = {
 
 class Action(NamedTuple):
     button: str
-    """Actions with the same share a dialog."""
+    """The button's label. Actions with the same label share a dialog."""
     title: str
     about: tuple[str, ...]
-    """Kinds, or `cluster`."""
+    """The kinds that the action applies to, or `cluster`."""
     line: str
 
 
@@ -89,12 +89,12 @@ ACTIONS: Final = {
 
 
 class ActionError(UserError):
-    """There is no such action, or a value does not fit."""
+    """The action does not exist, or one of its values is invalid."""
 
 
 @dataclass(frozen=True)
 class Actions:
-    """Those of one cluster. `kubeconfig` has its context; an API only has no processes to harm."""
+    """The actions of one cluster, whose context is in `kubeconfig`. An API-only cluster has no fault actions."""
 
     cluster: str
     kubeconfig: str
@@ -114,7 +114,7 @@ class Actions:
         ]
 
     def words(self, name: str, values: Mapping[str, object]) -> list[str]:
-        """Raises ActionError."""
+        """Return an action's command line. Raises ActionError for an unknown action or an invalid value."""
         action = ACTIONS.get(name)
         if action is None or not self._offers(action):
             raise ActionError(f"this cluster has no action {name!r}")
@@ -131,7 +131,7 @@ class Actions:
         return words + places.which(self.cluster).split()
 
     def run(self, words: list[str]) -> JsonObject:
-        """What it printed, and whether it failed."""
+        """Run a command line and return its output and whether it failed."""
         line = words if words[0] == "kubectl" else [sys.executable, "-m", "argosy.cli", *words[1:]]
         environment = {**os.environ, **places.SAFE, "KUBECONFIG": self.kubeconfig, "ARGOSY_CLUSTER": self.cluster}
         try:

@@ -1,4 +1,4 @@
-"""The parts of a story that the server hands out: all at once from a file, or as a live cluster makes them."""
+"""Holds the story parts that the UI server sends: one for a file, or a growing list for a live cluster."""
 
 from __future__ import annotations
 
@@ -20,13 +20,15 @@ from argosy.ui.story.story import Story
 
 PAUSE_S: Final = 0.25
 REST_FACTOR: Final = 3
-"""A large cluster is read less often: the pause is at least so many times the work."""
+"""The minimum ratio of idle time to work time, so that a large cluster is polled less often."""
 MAX_BYTES: Final = 16 << 20
-"""Of parts after the first. Then the story begins anew from the present state, and pages load it again."""
+"""The size limit of the parts after the first. Past it, the story restarts from the current state and browsers reload
+it.
+"""
 
 
 class Feed:
-    """Any thread may ask it."""
+    """A thread-safe list of story parts."""
 
     def __init__(self) -> None:
         self._news = threading.Condition()
@@ -37,13 +39,13 @@ class Feed:
 
     @classmethod
     def of(cls, lines: Iterable[Line]) -> Feed:
-        """Raises RecordingError, OSError."""
+        """Build the feed of a finished recording. Reading `lines` may raise RecordingError or OSError."""
         feed = cls()
         feed._add(Story().tell(resolved(lines)))
         return feed
 
     def parts(self, start: int, timeout_s: float) -> JsonObject:
-        """Those from number `start` on; waits for one. `anew` tells a page that its story is no longer this one."""
+        """Return the parts from number `start` on, waiting for one. `anew` means the browser must reload."""
         with self._news:
             self._news.wait_for(lambda: self._trouble or self._first + len(self._parts) > start, timeout_s)
             anew = 0 < start <= self._first
@@ -51,7 +53,7 @@ class Feed:
             return {"parts": parts, "next": self._first + len(self._parts), "anew": anew, "trouble": self._trouble}
 
     def follow(self, read: Callable[[], list[Line]], clock: Clock, stop: threading.Event) -> None:
-        """Until `stop` is set or the recording ends; pages are told why. `read` gives the lines that are new."""
+        """Poll `read` for new lines until `stop` is set or the recording ends, then report why to browsers."""
         trouble = "argosy ui has stopped following the cluster; its terminal says why."
         try:
             self._follow(read, clock, stop)
@@ -85,7 +87,7 @@ class Feed:
             pause_s = max(PAUSE_S, REST_FACTOR * (clock.monotonic() - began_s))
 
     def _add(self, part: JsonObject, *, is_first: bool = False) -> int:
-        """How many bytes it counts for."""
+        """Append a part and return the bytes that count towards `MAX_BYTES`."""
         encoded = file.encode(part)
         with self._news:
             if is_first:

@@ -1,7 +1,7 @@
-"""The page as one HTML file: `recording.html` with its recording inside, or the empty one that `argosy ui` serves.
+"""Builds the web UI as one HTML file: `recording.html` with a recording inside, or empty for `argosy ui`.
 
-Its content policy allows its own script and style, by their hashes, and nothing else. So a recording's page can ask
-no server for anything, and no text in a recording can become code.
+Its Content Security Policy allows only its own script and style, by their hashes. So a recording's page cannot
+contact any server, and no text in a recording can run as code.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from argosy.ui.story.story import Story
 
 
 def write(lines: Iterable[Line], path: Path) -> None:
-    """The page of a recording, for its owner only as the recording is. Raises RecordingError, OSError."""
+    """Write a recording's HTML page, readable only by its owner. Raises RecordingError or OSError on failure."""
     story = packed(Story().tell(resolved(lines)))
     text = _html(policy(), f'<script id="story" type="text/plain">{story}</script>')
     with open(path, "w", encoding="utf-8", newline="", opener=private_files.opener) as file:
@@ -27,7 +27,7 @@ def write(lines: Iterable[Line], path: Path) -> None:
 
 
 def served() -> str:
-    """The page without a recording, which asks the server that it came from."""
+    """Return the page without a recording. It fetches its data from the server that it came from."""
     return _html(policy(is_served=True), "")
 
 

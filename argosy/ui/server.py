@@ -1,10 +1,10 @@
-"""The server of `argosy ui`, on loopback: the page, its story, and a live cluster's actions.
+"""The loopback server of `argosy ui`, which serves the page, its story and a live cluster's actions.
 
-Whoever has the token is the cluster's administrator, and every other site in the same browser can send requests here.
-So all but the empty page needs the token, in a header, which no other site can add; a request that names another host
-(DNS rebinding) or comes from another origin is refused; and no other site may frame the page.
+The token grants cluster administrator rights, and any other site in the same browser can send requests here. So
+everything but the empty page needs the token in a header, which other sites cannot add. Requests that name another
+host (DNS rebinding) or come from another origin are rejected, and no site may frame the page.
 
-It is the standard library's server, so that a recording opens without the `cluster` extra.
+It uses the standard library's HTTP server, so that a recording opens without the `cluster` extra.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ class Refused(Exception):
 
 
 class Server(ThreadingHTTPServer):
-    """Listens at once; `serve_forever` answers. Without `actions` nothing can be changed. Raises OSError."""
+    """The UI server, read-only without `actions`. It binds when created (or raises OSError); call `serve_forever`."""
 
     def __init__(self, port: int, feed: Feed, actions: Actions | None = None) -> None:
         super().__init__((ADDRESS, port), _Handler)
@@ -63,7 +63,7 @@ class Server(ThreadingHTTPServer):
 
     @property
     def url(self) -> str:
-        """Browsers send no fragment, so the token is in no request line."""
+        """The URL to open. The token is in the fragment, so it never appears in a request line."""
         return f"http://{ADDRESS}:{self.server_port}/#token={self.token}"
 
     def process_request(self, request: Any, client_address: Any) -> None:
@@ -79,7 +79,7 @@ class Server(ThreadingHTTPServer):
             self._seats.release()
 
     def handle_error(self, request: Any, client_address: Any) -> None:
-        """A tab that is closed while it waits is no error."""
+        """Report an error, unless it only means that a browser tab was closed while waiting."""
         if not isinstance(sys.exception(), ConnectionError | socket.timeout):
             super().handle_error(request, client_address)
 
@@ -116,7 +116,7 @@ class _Handler(BaseHTTPRequestHandler):
         return "application/json", msgspec.json.encode(answer)
 
     def _check_site(self) -> None:
-        """Any port will do, as the browser may be at the other end of `ssh -L`."""
+        """Reject other hosts and origins. Any port is accepted, because the browser may be behind `ssh -L`."""
         host = self.headers.get("Host", "")
         if host.lower().partition(":")[0] not in (ADDRESS, "localhost"):
             raise Refused(HTTPStatus.MISDIRECTED_REQUEST, f"This server answers as {ADDRESS} and localhost only.")
@@ -141,7 +141,7 @@ class _Handler(BaseHTTPRequestHandler):
         except ActionError as error:
             if runs:
                 raise Refused(HTTPStatus.BAD_REQUEST, str(error)) from None
-            return {"output": str(error), "failed": True}  # somebody is still typing
+            return {"output": str(error), "failed": True}  # The user is still typing.
         except ValueError as error:
             raise Refused(HTTPStatus.BAD_REQUEST, str(error)) from None
         if not runs:
@@ -158,7 +158,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, format: str, *args: Any) -> None:  # noqa: A002
-        """The terminal shows the commands that were run, and nothing else."""
+        """Suppress the access log, so that the terminal shows only the commands that were run."""
 
 
 def _number(text: str, name: str) -> int:

@@ -1,10 +1,10 @@
-"""Why something is not as asked for: the cause, the evidence and the next command.
+"""Explains why an object is unhealthy, with the cause, the evidence and the command to run next.
 
     snapshot = Snapshot(objects, events=events, logs=logs, now=now)
     print(explain(snapshot, pod))
     for each in unwell(snapshot, "shop"): print(each)
 
-All that is named here is pure. `argosy.why.live` asks a cluster, and `argosy why` prints its answer.
+Everything exported here is pure. `argosy.why.live` queries a running cluster, and `argosy why` prints the result.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Gives each object to the rules of its kind, and puts what they find in order: the likely root cause first."""
+"""Runs the rules for each object's kind and sorts their findings, with the likely root cause first."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from argosy.why.snapshot import EVERY_KIND, Snapshot, event_time, kind_name, kin
 MAX_FINDINGS: Final = 5
 MAX_EVENTS: Final = 3
 MAX_DEPTH: Final = 5
-"""Of owners below owners. References may go round in a circle."""
+"""The deepest chain of ownership that is followed. Owner references may form a cycle."""
 RULES: Final[Mapping[str, Callable[[Snapshot, JsonObject], Verdict]]] = {
     "Node": node.judge,
     "PersistentVolumeClaim": claim.judge,
@@ -34,20 +34,20 @@ RULES: Final[Mapping[str, Callable[[Snapshot, JsonObject], Verdict]]] = {
     "Service": service.judge,
     "Ingress": ingress.judge,
 }
-"""Of two objects with the same trouble, the one whose kind stands first here tells it."""
+"""The rule for each kind. A problem that two objects share is reported under the kind listed first."""
 _WHICH_POD: Final = re.compile(r" in pod \S+\([0-9a-f-]{36}\)$")
 _RANKS: Final = {reason: rank for rank, reason in enumerate(Reason)}
 _KIND_RANKS: Final = {kind: rank for rank, kind in enumerate(RULES)}
 
 
 def explain(snapshot: Snapshot, obj: JsonObject) -> Explanation:
-    """Whether `obj`, which carries `apiVersion` and `kind`, is as asked for, and if not, why."""
+    """Explain whether `obj` is healthy, and if not, why. It must have `apiVersion` and `kind`."""
     told = _explanation(obj, _judge(snapshot, obj))
     return told if told.is_well else replace(told, events=_last_events(snapshot, obj, told.findings))
 
 
 def absent(snapshot: Snapshot, kind: str, namespace: str, name: str) -> Explanation:
-    """Of an object that does not exist."""
+    """Explain that an object does not exist, and suggest which one may have been meant."""
     asked, names = named(kind, name), snapshot.names(kind, namespace)
     evidence = hint(name, names)
     next_step = "see which there are", snapshot.kubectl("", "get", kind.lower(), *(["-A"] if namespace else []))
@@ -61,10 +61,10 @@ def absent(snapshot: Snapshot, kind: str, namespace: str, name: str) -> Explanat
 
 
 def unwell(snapshot: Snapshot, namespace: str | None = None, kinds: Sequence[str] = ()) -> list[Explanation]:
-    """All that is not well in a namespace, or in all, with the nodes; the likely root cause first.
+    """Explain the unhealthy objects in one or all namespaces, and unhealthy nodes, with the likely root cause first.
 
-    What has an owner is told by that, like pods are told once, and so is the evidence of a cause that several share.
-    With `kinds` (`Pod`), objects of these alone are told of, whoever owns them.
+    An owned object is reported under its owner. Similar pods are reported once, and so is the evidence for a shared
+    cause. With `kinds`, such as `Pod`, only objects of those kinds are reported, whether or not they have owners.
     """
     if namespace and snapshot.lacks("Namespace", "", namespace):
         return [absent(snapshot, "Namespace", "", namespace)]
@@ -113,7 +113,10 @@ def _troubles(snapshot: Snapshot, namespace: str, kinds: Sequence[str] = ()) -> 
 
 
 def _is_told_by_owner(snapshot: Snapshot, obj: JsonObject) -> bool:
-    """Workloads speak for their ReplicaSets, Jobs and pods, and pods for their claims, unless one is going."""
+    """Return whether the object is reported under its owner, which is a workload or, for a ResourceClaim, a pod.
+
+    It is not if the owner is being deleted, or if finalizers block the object's own deletion.
+    """
     ref = meta.controller_of(obj)
     if ref is None or kind_of(obj) not in ("Pod", "ReplicaSet", "Job", "ResourceClaim"):
         return False
@@ -146,7 +149,7 @@ def _judge(snapshot: Snapshot, obj: JsonObject, above: tuple[str, ...] = ()) -> 
 def _below(
     snapshot: Snapshot, obj: JsonObject, others: Sequence[JsonObject], above: tuple[str, ...]
 ) -> list[Finding]:
-    """What is wrong with objects that `obj` owns or waits for."""
+    """Return the findings for the objects that `obj` owns or waits for."""
     path = (*above, meta.uid(obj))
     if len(path) > MAX_DEPTH:
         return []
@@ -161,7 +164,7 @@ def _below(
 def _explanation(obj: JsonObject, verdict: Verdict) -> Explanation:
     distinct = {(each.subject, each.cause): each for each in verdict.findings}
     findings = sorted(distinct.values(), key=lambda each: _RANKS[each.reason])
-    # That something else is still under way says nothing beside a real fault.
+    # Work in progress is not worth reporting next to a real problem.
     findings = [each for each in findings if each.reason is not Reason.IN_PROGRESS] or findings
     more = len(findings) - MAX_FINDINGS
     summary = verdict.summary + (f" ({count(more, 'more cause')} not shown)" if more > 0 else "")
@@ -169,13 +172,13 @@ def _explanation(obj: JsonObject, verdict: Verdict) -> Explanation:
 
 
 def _last_events(snapshot: Snapshot, obj: JsonObject, findings: Sequence[Finding]) -> tuple[str, ...]:
-    """Of the first pod that a finding is about, or else of the object; only warnings where the cause is known."""
+    """Return the last events of the first pod in the findings, or else of `obj`; only warnings for a known cause."""
     names = [each.subject.removeprefix("pod/") for each in findings if each.subject.startswith("pod/")]
     pods = [snapshot.get("Pod", meta.namespace(obj), name) for name in names[:1] if meta.namespace(obj)]
     events = snapshot.events(pods[0] if pods and pods[0] else obj)
     is_open = any(each.reason in (Reason.IN_PROGRESS, Reason.CONDITION) for each in findings)
     events = [each for each in events if is_open or each.get("type") == "Warning"]
-    events = [each for each in events if each.get("reason") != "FailedScheduling"]  # which the findings spell out
+    events = [each for each in events if each.get("reason") != "FailedScheduling"]  # The findings cover these.
     quoted = [line for each in findings for line in each.evidence if len(line) > 20]
     events = [each for each in events if not any(line in str(each.get("message")) for line in quoted)]
     lines = []

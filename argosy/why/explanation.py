@@ -1,6 +1,6 @@
-"""What is found out about an object, as plain data and as text.
+"""The result of diagnosing an object, as plain data and as text.
 
-Logs and messages are written by others, so every text is made harmless for a terminal as it comes in.
+Logs and messages are untrusted, so all text is sanitized for terminals when a result is created.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
 
 
 class Reason(StrEnum):
-    """What kind of trouble a finding is. One that can cause another stands before it."""
+    """The category of a finding. A reason is listed before those that it can cause."""
 
     NODE = auto()
     WEBHOOK = auto()
@@ -44,7 +44,7 @@ class Reason(StrEnum):
 
 
 def plain(text: str, max_chars: int = MAX_LINE_CHARS) -> str:
-    """One line that cannot steer a terminal: colours are dropped, other control characters are spelt out."""
+    """Return the text as one terminal-safe line, with colors removed and other control characters escaped."""
     if not text.isprintable():
         text = _COLOUR.sub("", text).rstrip().replace("\r\n", " ").replace("\n", " ").replace("\t", " ")
         text = "".join(each if each.isprintable() else ascii(each)[1:-1] for each in text[: max_chars + 1])
@@ -61,26 +61,26 @@ def _make_plain(data: object, *names: str) -> None:
 
 @dataclass(frozen=True)
 class Finding:
-    """One thing that is wrong, with the object that was asked about or with one that it depends on."""
+    """One problem with the object in question or with an object that it depends on."""
 
     reason: Reason
     subject: str
-    """As kubectl names it: `pod/web-0`."""
+    """The affected object as kubectl names it, such as `pod/web-0`."""
     cause: str
     evidence: tuple[str, ...] = ()
     advice: str = ""
     """What to do next, in words."""
     command: str = ""
-    """For a shell. Words in capitals are to be filled in."""
+    """A shell command to run next. Words in capitals are placeholders."""
     alike: int = 0
-    """How many more pods have the same trouble."""
+    """How many other pods have the same problem."""
 
     def __post_init__(self) -> None:
         _make_plain(self, "subject", "cause", "evidence", "advice")
         object.__setattr__(self, "command", plain(self.command, 10 * MAX_LINE_CHARS))
 
     def lines(self, about: str = "") -> list[str]:
-        """`about` is the subject that the reader has in mind already."""
+        """Format the finding as lines of text, omitting its subject if that equals `about`."""
         more = f" and {self.alike} more like it" if self.alike else ""
         lines = [f"Cause: {self.cause}" if self.subject == about else f"Cause: {self.subject}{more}: {self.cause}"]
         lines += [f"  {line}" for line in self.evidence]
@@ -93,18 +93,18 @@ class Finding:
 
 @dataclass(frozen=True)
 class Explanation:
-    """One that is not well and has no findings could not be judged; `gaps` says why."""
+    """The diagnosis of one object. If `is_well` is false without findings, `gaps` says why it was not checked."""
 
     subject: str
-    """As kubectl names it: `deployment/web`."""
+    """The object as kubectl names it, such as `deployment/web`."""
     namespace: str
     is_well: bool
     summary: str
-    """Its state in a few words: `0 of 3 pods are ready`."""
+    """The object's state in a few words, such as `0 of 3 pods are ready`."""
     findings: tuple[Finding, ...] = ()
-    """The likely root cause first."""
+    """The problems, with the likely root cause first."""
     events: tuple[str, ...] = ()
-    """The last ones that the findings do not quote, oldest first."""
+    """The most recent events that the findings do not quote, oldest first."""
     gaps: tuple[str, ...] = ()
     """What could not be looked up, and why."""
 

@@ -1,10 +1,10 @@
-"""Explanations of a cluster that runs.
+"""Explains the objects of a running cluster.
 
     print(await why(client, pod))
     for each in await unwell(client, "shop"): print(each)
 
-The rules are run on what is known, what they asked for in vain is fetched, and so on until they ask for no more. Both
-functions return within `timeout_s`, and say in `gaps` what they could not look up instead of raising.
+The rules run on the objects fetched so far, whatever they missed is fetched, and this repeats until they need nothing
+more. Both functions return within `timeout_s`, and report failed lookups in `gaps` instead of raising.
 """
 
 from __future__ import annotations
@@ -32,16 +32,16 @@ if TYPE_CHECKING:
 
 TIMEOUT_S: Final = 5.0
 LOG_TIMEOUT_S: Final = 2.5
-"""A node that is dead shall not use up all the time."""
+"""A shorter timeout for logs, so that a dead node cannot use up all the time."""
 MAX_ROUNDS: Final = 12
 MAX_CALLS: Final = 16
-"""At once."""
+"""The limit on concurrent requests."""
 MAX_LOGS: Final = 40
 MAX_SINGLE: Final = 8
-"""More lookups of one kind in one namespace become one list."""
+"""Above this many lookups of one kind in one namespace, a single list request replaces them."""
 _WITH_DATA: Final = ("Secret", "ConfigMap")
 _ONLY_METADATA: Final = (*_WITH_DATA, "ControllerRevision", "Endpoints", "Lease", "Role", "ClusterRole")
-"""Kinds that are large, and of whose lists the rules read only the metadata."""
+"""Large kinds that are listed as metadata only, because the rules read nothing else from their lists."""
 
 T = TypeVar("T")
 
@@ -56,8 +56,10 @@ async def why(
     kubeconfig: str = "",
     clock: Clock | None = None,
 ) -> Explanation:
-    """Of `obj` as it is now: `apiVersion`, `kind` and the name and namespace in `metadata` are enough. That it does
-    not exist is a finding. `cluster`, `context` and `kubeconfig` go into suggested commands."""
+    """Explain the current state of `obj`, which needs only `apiVersion`, `kind`, a name and a namespace.
+
+    A missing object is reported as a finding. `cluster`, `context` and `kubeconfig` go into suggested commands.
+    """
     kind, namespace, name = kind_of(obj), meta.namespace(obj), meta.name(obj)
 
     def ask(snapshot: Snapshot) -> Explanation:
@@ -84,7 +86,10 @@ async def unwell(
     kubeconfig: str = "",
     clock: Clock | None = None,
 ) -> list[Explanation]:
-    """Of a namespace, or with None of all. What could not be looked up is a last explanation without findings."""
+    """Explain the unhealthy objects in a namespace, or in all namespaces if it is None.
+
+    Failed lookups are reported in a final explanation without findings.
+    """
     inquiry = _Inquiry(client, timeout_s, clock, cluster, context, kubeconfig)
     found = await inquiry.run(lambda snapshot: diagnosis.unwell(snapshot, namespace, kinds))
     if inquiry.gaps:
@@ -94,7 +99,7 @@ async def unwell(
 
 
 class _Inquiry:
-    """What has been fetched for one question."""
+    """Fetches and holds the objects and logs that one diagnosis needs."""
 
     def __init__(
         self,
@@ -117,7 +122,7 @@ class _Inquiry:
         self._complete: set[Lookup] = set()
         self._tried: set[Lookup | LogKey] = set()
         self.gaps: dict[str, list[str]] = {}
-        """By why it could not be looked up."""
+        """The failed lookups, grouped by the reason for the failure."""
 
     def gap_lines(self) -> tuple[str, ...]:
         return tuple(f"{listed(dict.fromkeys(what))}: {why}" for why, what in self.gaps.items())[:5]
@@ -136,7 +141,7 @@ class _Inquiry:
             wanted = [each for each in snapshot.wanted if each not in self._tried]
             if not wanted:
                 return answer
-            # Logs come last: the rules may find a node lost, and then want none of its logs.
+            # Fetch logs last: if the rules find that a node is lost, they need none of its logs.
             if lookups := [each for each in wanted if isinstance(each, Lookup)]:
                 self._tried.update(lookups)
                 await asyncio.gather(*map(self._fetch, self._bundled(lookups)))
@@ -166,7 +171,7 @@ class _Inquiry:
                 continue
             self._complete.add(Lookup(EVERY_KIND, each.namespace))
             for kind, resource in self._resources.items():
-                # What cannot be deleted is computed on request, as metrics are.
+                # Resources that cannot be deleted, such as metrics, are computed on request.
                 is_stored = {"list", "delete"} <= resource.verbs and kind != "Event"
                 if is_stored and (resource.namespaced or not each.namespace):
                     found[Lookup(kind, each.namespace)] = None
@@ -194,7 +199,7 @@ class _Inquiry:
                 keys = [*(item.get("data") or ()), *(item.get("binaryData") or ())]
                 self._objects[key] = {**meta.outline(item), "data": dict.fromkeys(keys, "")}
             else:
-                # The first stays, so that the logs and events that were fetched for it belong to it.
+                # Keep the first version, so that it matches the logs and events fetched for it.
                 self._objects.setdefault(key, item)
 
     async def _fetch_log(self, key: LogKey) -> None:
@@ -205,7 +210,7 @@ class _Inquiry:
         except (ApiError, TimeoutError) as error:
             if isinstance(error, TimeoutError):
                 self.gaps.setdefault("its node did not answer in time", []).append(f"the log of pod/{key.pod}")
-            elif error.code not in (400, 404):  # which say that the run was cleared away meanwhile
+            elif error.code not in (400, 404):  # These mean that the container has since been removed.
                 self._note(f"the log of pod/{key.pod}", error)
 
     def _note(self, what: str, error: ApiError | TimeoutError) -> None:

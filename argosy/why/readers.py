@@ -1,7 +1,7 @@
-"""The few reads that `argosy.why.live` makes, by either wire.
+"""The API reads that `argosy.why.live` needs, over gRPC or HTTPS.
 
-The SDK's client speaks gRPC, which a cluster of `argosy up` serves on sockets that only root may open. Whoever has
-just a kubeconfig reads by HTTPS instead, as kubectl does.
+The SDK's client uses gRPC, which a cluster from `argosy up` serves on sockets that only root may open. A user who has
+only a kubeconfig reads over HTTPS instead, as kubectl does.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from argosy.wire.rpc import Tls
 
 TAIL_LINES: Final = 2 * LOG_LINES
-"""Some may be empty."""
+"""Twice the number of lines shown, because blank lines are dropped."""
 MAX_LOG_BYTES: Final = 256 << 10
 MAX_LIST_BYTES: Final = 512 << 20
 CALL_TIMEOUT_S: Final = 600.0
@@ -39,16 +39,16 @@ _OUTLINES: Final = f"{_JSON};g=meta.k8s.io;v=v1;as=PartialObjectMetadataList,{_J
 
 @runtime_checkable
 class Reader(Protocol):
-    """Every read raises ApiError; 503 when there is no server."""
+    """Reads from the API. Every method raises ApiError on failure, with code 503 if no server is reachable."""
 
     async def get_raw(self, path: str) -> JsonObject:
-        """A discovery document."""
+        """Return a discovery document."""
 
     async def objects(self, served: ApiResource, lookup: Lookup, *, outlines: bool) -> list[JsonObject]:
-        """With `outlines` a list brings only metadata."""
+        """Return the objects that match a lookup. With `outlines`, a list returns only metadata."""
 
     async def log(self, key: LogKey) -> list[str]:
-        """Its last lines."""
+        """Return the last lines of a container's log."""
 
     async def aclose(self) -> None: ...
 
@@ -84,7 +84,7 @@ class ClientReader:
 
 
 class HttpsReader:
-    """Raises ValueError for certificates that cannot be used."""
+    """A `Reader` that uses the REST API. Creating it raises ValueError if the certificates are unusable."""
 
     def __init__(self, server: str, tls: Tls, token: str) -> None:
         self._server, self._server_name = server.rstrip("/"), tls.server_name
@@ -93,7 +93,7 @@ class HttpsReader:
         try:
             self._tls = verifying_context(tls.ca.decode())
             if tls.certificate:
-                with tempfile.NamedTemporaryFile() as file:  # ssl takes a key from nowhere else
+                with tempfile.NamedTemporaryFile() as file:  # ssl loads keys only from files.
                     file.write(tls.certificate + b"\n" + tls.key)
                     file.flush()
                     self._tls.load_cert_chain(file.name)

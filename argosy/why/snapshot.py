@@ -1,8 +1,8 @@
-"""What is known of a cluster at one time, indexed for the rules.
+"""The known state of a cluster at one moment, indexed for the rules.
 
-A snapshot tells what is not there from what nobody looked for, so no rule calls something missing that was merely not
-fetched. It also notes what rules asked for in vain: `argosy.why.live` fetches just that and asks again, and so needs
-to know nothing of the rules.
+A snapshot distinguishes absent objects from unfetched ones, so no rule reports an object as missing by mistake. It
+also records the lookups that it could not satisfy. `argosy.why.live` fetches exactly those and runs the rules again,
+so it needs to know nothing about them.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class LogKey(NamedTuple):
 
 
 class Lookup(NamedTuple):
-    """One object, or a list. An empty namespace is all of them."""
+    """A request for one object or a list. An empty namespace means all namespaces."""
 
     kind: str
     namespace: str = ""
@@ -47,7 +47,7 @@ class Lookup(NamedTuple):
 
 
 def kind_name(api_version: str, kind: str) -> str:
-    """`Service` for Kubernetes' own, `Service.serving.knative.dev` for others'."""
+    """Return `Service` for a built-in kind, or a name like `Service.serving.knative.dev` for any other."""
     group = api_version.rpartition("/")[0]
     return kind if group in _BUILT_IN_GROUPS or group.endswith(".k8s.io") else f"{kind}.{group}"
 
@@ -57,7 +57,7 @@ def kind_of(obj: JsonObject) -> str:
 
 
 def seconds(timestamp: object) -> float:
-    """Unix seconds; 0 for what is no time stamp."""
+    """Convert an RFC 3339 timestamp to Unix seconds, or return 0 if it is invalid."""
     try:
         return parse_rfc3339(timestamp) if isinstance(timestamp, str) else 0.0
     except ValueError:
@@ -65,22 +65,22 @@ def seconds(timestamp: object) -> float:
 
 
 def event_time(event: JsonObject) -> str:
-    """When it last happened."""
+    """Return the timestamp of the event's last occurrence."""
     last = (event.get("series") or {}).get("lastObservedTime") or event.get("lastTimestamp") or event.get("eventTime")
     return str(last or meta.metadata(event).get("creationTimestamp") or "")
 
 
 def _field(path: str, value: str) -> str:
-    """A field selector."""
+    """Return a field selector for `path=value`, with the value escaped."""
     return f"{path}=" + re.sub(r"[\\,=]", r"\\\g<0>", value)
 
 
 class Snapshot:
-    """`objects` carry `apiVersion` and `kind`; `events` are of core/v1; `logs` are the ends of containers' logs;
-    `now` is in Unix seconds.
+    """A cluster's objects, core/v1 events and container log tails at `now`, which is in Unix seconds.
 
-    `complete` names the kinds (`ConfigMap`), or lookups, of which `objects` has all that there are; left out, it is
-    every kind of which there is an object. `cluster`, `context` and `kubeconfig` go into suggested commands.
+    Each object needs `apiVersion` and `kind`. `complete` lists the kinds (`ConfigMap`) or lookups for which `objects`
+    holds every match; the default is every kind in `objects`. `cluster`, `context` and `kubeconfig` go into suggested
+    commands.
     """
 
     def __init__(
@@ -97,15 +97,15 @@ class Snapshot:
     ) -> None:
         self.now = now
         self.wanted: dict[Lookup | LogKey, None] = {}
-        """What was asked for and is not known, in the order of asking."""
+        """The lookups and logs that rules requested but the snapshot lacks, in request order."""
         self._logs = logs or {}
         self._cluster = cluster
         self._flags = ["--context", context] * bool(context) + ["--kubeconfig", kubeconfig] * bool(kubeconfig)
         self._objects: dict[tuple[str, str], dict[str, JsonObject]] = defaultdict(dict)
-        """By kind and namespace, then by `namespace/name`; each is there under the empty namespace, too."""
+        """The objects by kind and namespace, then by `namespace/name`. Each is also under the empty namespace."""
         self._owned: dict[str, list[JsonObject]] = defaultdict(list)
         self._labelled: dict[tuple[str, str], dict[str, dict[str, list[JsonObject]]]] = defaultdict(dict)
-        """By kind and namespace, key and value."""
+        """Pods and EndpointSlices by kind and namespace, then label key, then label value."""
         self._on_node: dict[str, list[JsonObject]] = defaultdict(list)
         self._events: dict[tuple[str, str, str], list[JsonObject]] = defaultdict(list)
         self._cache: dict[Hashable, Any] = {}
@@ -136,7 +136,7 @@ class Snapshot:
         self._events[about.get("kind", ""), about.get("namespace", ""), about.get("name", "")].append(event)
 
     def knows(self, kind: str, namespace: str = "", name: str = "", *, labels: str = "", fields: str = "") -> bool:
-        """Whether all of that is here; if not, it is noted as wanted."""
+        """Return whether the snapshot has every match for this lookup. If not, add the lookup to `wanted`."""
         lookup = Lookup(kind, namespace, name, labels, fields)
         if self._complete.isdisjoint((lookup, Lookup(kind, namespace), Lookup(kind))):
             self.wanted[lookup] = None
@@ -174,11 +174,11 @@ class Snapshot:
         return found
 
     def lacks(self, kind: str, namespace: str, name: str) -> bool:
-        """Whether it is known not to exist."""
+        """Return whether the object is known not to exist."""
         return self.get(kind, namespace, name) is None and bool(name) and self.knows(kind, namespace, name)
 
     def keys(self, kind: str, namespace: str, name: str) -> list[str] | None:
-        """Of a ConfigMap or Secret; None where they are not known, as lists bring these without their data."""
+        """Return a ConfigMap's or Secret's keys, or None if they are unknown because lists omit the data."""
         obj = self.get(kind, namespace, name) or {}
         if "data" not in obj and "binaryData" not in obj:
             self.wanted[Lookup(kind, namespace, name)] = None
@@ -220,25 +220,25 @@ class Snapshot:
         return [pod for pod in candidates if selector.matches(meta.labels(pod))]
 
     def pod_labels(self, namespace: str) -> Mapping[str, Collection[str]]:
-        """The values that each key has on any pod."""
+        """Return the values of each label key among the namespace's pods."""
         self.knows("Pod", namespace)
         return self._labelled["Pod", namespace]
 
     def slices(self, service: JsonObject) -> list[JsonObject] | None:
-        """Its EndpointSlices; None where they are not known."""
+        """Return the Service's EndpointSlices, or None if they are unknown."""
         namespace, name = meta.namespace(service), meta.name(service)
         if not self.knows("EndpointSlice", namespace, labels=f"{SERVICE_LABEL}={name}"):
             return None
         return self._labelled["EndpointSlice", namespace].get(SERVICE_LABEL, {}).get(name, [])
 
     def namesakes(self, kind: str, name: str) -> list[JsonObject]:
-        """In any namespace."""
+        """Return the objects with this kind and name in all namespaces."""
         self.knows(kind, fields=_field("metadata.name", name))
         return [obj for obj in self._objects.get((kind, ""), {}).values() if meta.name(obj) == name]
 
     @cached_property
     def most_allocatable(self) -> resources.Amounts:
-        """Of each resource, what the node with the most has."""
+        """The largest allocatable amount of each resource on any node."""
         most: resources.Amounts = {}
         for node in self.all("Node"):
             most |= {name: max(amount, most.get(name, 0)) for name, amount in resources.allocatable(node).items()}
@@ -249,18 +249,18 @@ class Snapshot:
         return self._on_node.get(node, [])
 
     def owned(self, owner: JsonObject, kind: str = EVERY_KIND, labels: str = "") -> list[JsonObject]:
-        """`labels` is a selector that all of them match: it spares fetching others."""
+        """Return the objects that `owner` owns. `labels` is a selector that they all match, to narrow the fetch."""
         self.knows(kind, meta.namespace(owner), labels=labels)
         return [obj for obj in self._owned.get(meta.uid(owner), ()) if kind in (EVERY_KIND, kind_of(obj))]
 
     def events(self, obj: JsonObject, *reasons: str) -> list[JsonObject]:
-        """Oldest first, without those of an earlier object of the same name; all, or those of these reasons."""
+        """Return the object's events, oldest first and optionally by reason, without those of earlier namesakes."""
         kind, namespace, name = str(obj.get("kind", "")), meta.namespace(obj), meta.name(obj)
         self.knows("Event", namespace, fields=_field("involvedObject.name", name))
         found = [
             event
             for event in self._events.get((kind, namespace, name), ())
-            # A node's agent gives the node's name for its uid, and a static pod's uid for that of its mirror.
+            # The kubelet uses a node's name as its UID, and a static pod's UID for its mirror pod.
             if event["involvedObject"].get("uid")
             in (None, "", meta.uid(obj), name, meta.annotations(obj).get(meta.MIRROR))
             and (not reasons or event.get("reason") in reasons)
@@ -274,17 +274,17 @@ class Snapshot:
         return self._logs.get(key)
 
     def age(self, timestamp: object) -> str:
-        """`3m20s`."""
+        """Return the time since a timestamp, such as `3m20s`."""
         return durations.human(max(0.0, self.now - seconds(timestamp))) if seconds(timestamp) else "an unknown time"
 
     def kubectl(self, namespace: str, *words: str) -> str:
-        """The command line, for this cluster."""
+        """Return a kubectl command line for this cluster."""
         return shlex.join(["kubectl", *words, *(["-n", namespace] if namespace else []), *self._flags])
 
     def argosy(self, *words: str) -> str:
-        """The command line, for this cluster."""
+        """Return an `argosy` command line for this cluster."""
         return shlex.join(["argosy", *words]) + places.which(shlex.quote(self._cluster))
 
     def why(self, namespace: str, subject: str) -> str:
-        """The command line that asks about another object."""
+        """Return the `argosy why` command line for another object."""
         return self.kubectl(namespace, subject).replace("kubectl", "argosy why", 1)

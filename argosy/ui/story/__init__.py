@@ -1,1 +1,1 @@
-"""Turns the lines of a recording into what the page draws."""
+"""Converts the lines of a recording to a story: the data that the web UI draws."""

@@ -1,4 +1,4 @@
-"""Puts what the history and the moment of failure suggest into one order, the likely cause first."""
+"""Ranks the suspects from the history and from the moment of failure, with the most likely cause first."""
 
 from __future__ import annotations
 
@@ -15,12 +15,15 @@ from argosy.why import Reason
 MAX_OF_A_RULE: Final = 2
 MAX_CAUSES: Final = 5
 _SYMPTOMS: Final = {Reason.NO_CONTROLLER, Reason.CONDITION, Reason.NO_ENDPOINTS, Reason.SUSPENDED}
-"""They say that something is not done, and hardly why."""
+"""Reasons that show that something has not happened but say little about why."""
 _CAUSES: Final = set(Reason) - _SYMPTOMS - {Reason.IN_PROGRESS}
 
 
 def of_failure(past: Past, waits: Sequence[Wait], unwell_before: Collection[Track]) -> list[Suspect]:
-    """What can make objects unwell stands before them. Those unwell before the test may be another test's."""
+    """Rank the suspects of a failed test. Objects that were unhealthy before it began come last.
+
+    Those may be another test's. Suspects that can make objects unhealthy come before the unhealthy objects.
+    """
     fresh = [wait for wait in waits if wait.track not in unwell_before]
     older = [wait for wait in waits if wait.track in unwell_before]
     found = _first(
@@ -41,13 +44,13 @@ def of_failure(past: Past, waits: Sequence[Wait], unwell_before: Collection[Trac
 
 
 def without_failure(past: Past) -> list[Suspect]:
-    """Only what is wrong whatever was meant to happen."""
+    """Return only the suspects that are wrong regardless of what was meant to happen."""
     refusals = suspects.refusals(past, suspects.REPEATED)
     return _first(refusals, suspects.fights(past), suspects.churn(past), suspects.hot_loops(past))
 
 
 def _first(*rules: Iterable[Suspect]) -> list[Suspect]:
-    """One suspect an object: writers that fight also write in a loop."""
+    """Return the top suspects, at most one per object, because writers that fight also write in a loop."""
     found: dict[object, Suspect] = {}
     for rule in rules:
         for suspect in islice(rule, MAX_OF_A_RULE):

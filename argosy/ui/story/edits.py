@@ -1,4 +1,4 @@
-"""The difference between two versions of an object, field by field, and in words."""
+"""Compares two versions of an object field by field, and describes the differences in words."""
 
 from __future__ import annotations
 
@@ -19,17 +19,17 @@ Path = tuple[str | int, ...]
 
 
 class Edit(NamedTuple):
-    """`old` is ABSENT for a field that was added, `new` for one that was removed."""
+    """A change to one field. `old` is ABSENT if the field was added, and `new` if it was removed."""
 
     path: Path
     field: str
-    """For readers, with the items of lists by name: `spec.containers[web].image`."""
+    """The path for display, with list items by name: `spec.containers[web].image`."""
     old: Any
     new: Any
 
     @property
     def is_bookkeeping(self) -> bool:
-        """It comes with other changes, and says nothing by itself."""
+        """Whether the edit only accompanies other changes, as a new resourceVersion does."""
         return _BOOKKEEPING.match(self.field) is not None
 
     def __str__(self) -> str:
@@ -42,7 +42,7 @@ class Edit(NamedTuple):
 
 
 def between(old: Any, new: Any, path: Path = (), field: str = "") -> Iterator[Edit]:
-    """A list whose items are no longer the same ones in the same order is one edit."""
+    """Yield the edits from `old` to `new`. Adding, removing or reordering list items is one edit of the list."""
     if old is new:
         return
     if isinstance(old, dict) and isinstance(new, dict):
@@ -53,12 +53,12 @@ def between(old: Any, new: Any, path: Path = (), field: str = "") -> Iterator[Ed
     elif isinstance(old, list) and isinstance(new, list) and _names(old) == _names(new):
         for at, (before, after, name) in enumerate(zip(old, new, _names(new), strict=True)):
             yield from between(before, after, (*path, at), f"{field}[{name or at}]")
-    elif old != new or type(old) is not type(new):  # Python takes true for 1
+    elif old != new or type(old) is not type(new):  # Python treats True and 1 as equal.
         yield Edit(path, field, old, new)
 
 
 def summary(edits: Sequence[Edit]) -> str:
-    """A line an edit, such as `spec.replicas: 2 → 5`; what was asked for before what was observed."""
+    """Describe the main edits, one per line, such as `spec.replicas: 2 → 5`. Spec edits come first."""
     told = [edit for edit in edits if not edit.is_bookkeeping]
     told = told or [edit for edit in edits if edit.field != "metadata.resourceVersion"]
     told.sort(key=lambda edit: (edit.path[0] != "spec", edit.path[0] == "metadata"))

@@ -1,7 +1,7 @@
-"""How an object looks at a glance, and what it is connected to: all that the page needs to draw it unopened.
+"""Computes an object's look: the summary and links that the web UI needs to draw it without opening it.
 
-A look has a `tone` (ok, busy, bad, idle or none) and a `word`; by kind also a `count`, a `note`, `restarts`, and the
-tracks of its `owner`, its `node` and the `targets` that it leads to.
+A look has a `tone` (ok, busy, bad, idle or none) and a status `word`. Depending on the kind, it also has a `count`, a
+`note`, `restarts`, and the track IDs of its `owner`, its `node` and the `targets` that it routes to.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ def _workload(obj: JsonObject, _tracks: Tracks) -> Look:
         tone, word = "busy", "ready, updating"
     elif not wanted and not present:
         tone = "idle"
-    # A Deployment may have several at once, which its ReplicaSets show.
+    # A Deployment may run several images at once, so its ReplicaSets show them.
     images = [] if kind == "Deployment" else columns.items_at(spec, "template", "spec", "containers")
     note = ", ".join(container.get("image", "") for container in images)
     return {"tone": tone, "word": word, "count": f"{ready}/{wanted}", "note": note, "replicas": wanted}
@@ -129,7 +129,7 @@ def _ingress(ingress: JsonObject, tracks: Tracks) -> Look:
 
 
 def _any(obj: JsonObject, _tracks: Tracks) -> Look:
-    """By the API's conventions. A custom resource's status may have any shape."""
+    """Derive a look from conventional conditions or the phase. A custom resource's status may have any shape."""
     given = [each for each in columns.items_at(obj, "status", "conditions") if isinstance(each, dict)]
     for condition in given:
         if (name := condition.get("type")) in ("Ready", "Available"):

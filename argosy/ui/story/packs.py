@@ -1,4 +1,4 @@
-"""Objects' contents, compressed in small packs, so that the page unpacks only what its reader opens."""
+"""Compresses objects' contents in small packs, so that the web UI decompresses only what the user opens."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from argosy.ui.story.edits import ABSENT
 from argosy.ui.story.tracks import Change
 
 PACK_BYTES: Final = 512 << 10
-"""Before compression. An object's changes are never split, so a pack may be larger."""
+"""A pack's size before compression. One object's changes are never split, so a pack may be larger."""
 
 
 def packed(value: Any) -> str:
-    """JSON, gzipped, in base64: it has no character that means anything in HTML."""
+    """Encode a value as gzipped JSON in base64, which is safe to embed in HTML."""
     return base64.b64encode(gzip.compress(file.encode(value), compresslevel=6, mtime=0)).decode()
 
 
 def pack(changes: Iterable[Change]) -> tuple[list[str], dict[int, int]]:
-    """The packs, and which of them has each track. A pack maps tracks to the edits of each of their changes."""
+    """Return the packs and the pack index of each track. A pack maps tracks to the edits of each change."""
     by_track: dict[int, list[list[Any]]] = defaultdict(list)
     for change in changes:
         by_track[change.track.id].append(_edits(change))
@@ -41,7 +41,7 @@ def pack(changes: Iterable[Change]) -> tuple[list[str], dict[int, int]]:
 
 
 def _edits(change: Change) -> list[Any]:
-    """`[path, value]` sets a field and `[path]` removes it; the empty path is the whole object."""
+    """Encode a change: `[path, value]` sets a field, `[path]` removes it, and an empty path is the whole object."""
     if change.op != "changed":
         return [[(), None if change.op == "deleted" else change.body]]
     return [[edit.path] if edit.new is ABSENT else [edit.path, edit.new] for edit in change.edits]

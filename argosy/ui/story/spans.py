@@ -1,7 +1,7 @@
-"""What lasts a while: a test's steps, faults, the lives of processes, and gaps in the recording.
+"""Tracks things with a duration: test steps, faults, process lifetimes and gaps in the recording.
 
-A span has an `id`, its beginning `t`, its end `until` (None while it lasts), a `text` and a `tone`. One that ends is
-sent to the page again, and takes the place of the one with its id.
+A span has an `id`, a start `t`, an end `until` (None while it is open), a `text` and a `tone`. When a span ends it is
+sent to the web UI again and replaces the one with the same id.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from argosy.recording.file import Line
 GROUPS: Final = ("steps", "faults", "processes", "gaps")
 _TOLD: Final = ("message", "place", "details")
 _OWN_CLASS: Final = re.compile(r"^argosy\.[\w.]+: ")
-"""The name of one of our exceptions tells a reader nothing."""
+"""Matches the class name of an Argosy exception, which means nothing to the user."""
 
 Span = JsonObject
 
@@ -25,7 +25,7 @@ class Spans:
         self.all: dict[str, list[Span]] = {group: [] for group in GROUPS}
         self._news: dict[str, dict[int, Span]] = {group: {} for group in GROUPS}
         self._latest: dict[tuple[str, object], Span] = {}
-        """By group, and the id or name that the recording has for it."""
+        """The latest span for each group and id or name in the recording."""
         self._failures: dict[int, Line] = {}
 
     def take_news(self) -> dict[str, list[Span]]:
@@ -49,7 +49,7 @@ class Spans:
             self._end("faults", line.get("id"), t)
 
     def process(self, t: float, line: Line) -> Span | None:
-        """Its life before, if this line is a restart."""
+        """Record a process's start or exit. Return its previous span if this line is a restart."""
         name = line["name"]
         before = self._latest.get(("processes", name))
         if line["state"] == "running":
@@ -66,7 +66,7 @@ class Spans:
         self._end("gaps", None, t)
 
     def failure(self) -> JsonObject | None:
-        """Of the first test that failed. A step that failed within a test that passed was expected to."""
+        """Return the failure of the first failed test. A failed step in a passing test was expected to fail."""
         steps = self.all["steps"]
         test = next((step for step in steps if step["depth"] == 0 and step["tone"] == "bad"), None)
         if test is None:

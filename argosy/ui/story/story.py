@@ -1,6 +1,6 @@
-"""A recording as the page takes it: in parts, of which a file has one and a live cluster one after the other.
+"""Converts a recording to the parts that the web UI loads: one for a file, or a series for a live cluster.
 
-Times are seconds since the beginning. The page's side is argosy/ui/web/src/model/story.js.
+Times are seconds since the recording's start. The browser's side is argosy/ui/web/src/model/story.js.
 """
 
 from __future__ import annotations
@@ -64,14 +64,14 @@ class Story:
         self._last_waits: JsonObject = {}
 
     def tell(self, lines: Iterable[Line], until_s: float = 0.0) -> Part:
-        """The next part. The lines have whole objects (`history.resolved`); `until_s` is how late it is at least."""
+        """Return the next part, which extends at least to `until_s`. `lines` must come from `history.resolved`."""
         timed = [(self._time(line), line) for line in lines]
         known, changes = len(self._tracks.all), len(self._changes)
         for _, line in timed:
             if "object" in line and not _is_event(line):
                 self._tracks.introduce(line["key"], line["object"])
         times = sorted({t for t, line in timed if _may_matter(line)})
-        # Later parts are a fraction of a second each.
+        # Later parts cover only a fraction of a second each.
         moments = set(times[-1:]) if known else waits.moments(times, len(self._tracks.all))
         moments |= {t for t, line in timed if line["type"] == "step" and line["state"] == "failed"}
         for at, (t, line) in enumerate(timed, start=1):
@@ -95,7 +95,7 @@ class Story:
         }
 
     def _time(self, line: Line) -> float:
-        """No two changes have the same, so that the page can show each."""
+        """Return a line's time in the story. Each change gets a distinct time, so that the UI can show it."""
         if line["type"] == "recording":
             self._about |= {"began": line["t"], "title": line.get("title") or line.get("cluster", "")}
         least = self._t + TICK_S if line["type"] == "change" else self._t
@@ -103,7 +103,7 @@ class Story:
         return self._t
 
     def _take(self, t: float, line: Line) -> None:
-        # Without its patch, so that no snapshot applies that again.
+        # Drop the patch, so that snapshots do not apply it a second time.
         self._history.add({name: value for name, value in line.items() if name != "patch"})
         match line["type"]:
             case "object" | "change" if _is_event(line):
@@ -129,7 +129,7 @@ class Story:
 
     def _take_event(self, t: float, line: Line) -> None:
         event = line.get("object")
-        # Those that were there at the beginning are earlier tests', but a live cluster's own past.
+        # Events that predate the recording belong to earlier tests, but are relevant for a live cluster.
         if event is None or (line["type"] == "object" and t == 0 and not self._about["live"]):
             return
         about = self._tracks.referred_to(event.get("involvedObject") or {})
@@ -206,7 +206,7 @@ class Story:
             self._about["most_pods"] = max(self._about["most_pods"], self._pods_on[look["node"]])
 
     def _number(self, table: str, key: str | bytes, value: object) -> int:
-        """Looks and texts repeat, so each is sent once."""
+        """Return a value's index in a table, adding it if new. Looks and texts repeat, so each is sent once."""
         numbers = self._numbers[table]
         if key not in numbers:
             numbers[key] = len(numbers)
@@ -240,5 +240,5 @@ def _is_event(line: Line) -> bool:
 
 
 def _may_matter(line: Line) -> bool:
-    """For what waits."""
+    """Return whether a line can change which objects are waiting."""
     return line["type"] in ("object", "change") and not line["key"].startswith("leases.")

@@ -1,6 +1,6 @@
-"""Faults that only a history shows: writers that fight, loops, refused writes, changes that nobody followed.
+"""Finds problems that only a history shows: fighting writers, loops, rejected writes and ignored changes.
 
-`argosy.why` judges one moment. Each rule here reads what happened before that moment, and gives its suspects with
+`argosy.why` examines one moment. Each rule here reads what happened before that moment, and yields its suspects with
 the strongest first.
 """
 
@@ -20,14 +20,14 @@ from argosy.ui.story.tracks import Change, Track, Tracks, is_built_in
 
 T = TypeVar("T")
 Undoing = tuple[tuple[Change, Edit], tuple[Change, Edit]]
-"""An edit, and another writer's that took it back."""
+"""An edit, and the edit by another writer that reverted it."""
 
 REPEATED: Final = 3
-"""From so many times on, something is a pattern."""
+"""The number of occurrences that make a pattern."""
 LOOP_WRITES: Final = 20
 LOOP_PER_S: Final = 2.0
 PATIENCE_S: Final = 1.0
-"""What a controller gets to follow a change."""
+"""How long a controller may take to react to a change."""
 RECENT_S: Final = 30.0
 MAX_EVIDENCE: Final = 4
 _ERROR: Final = re.compile(r"(error|exception)\b|\b(panic|fatal|forbidden|failed)\b|^E\d{4} ", re.IGNORECASE)
@@ -46,7 +46,7 @@ class Suspect:
     object: int | None
     evidence: Sequence[Clue] = ()
     tab: str = "history"
-    """Where the page shows most about it."""
+    """The UI tab that shows the most about this suspect."""
 
     def as_json(self) -> JsonObject:
         return {**vars(self), "evidence": [clue._asdict() for clue in self.evidence[-MAX_EVIDENCE:]]}
@@ -54,7 +54,7 @@ class Suspect:
 
 @dataclass(frozen=True)
 class Past:
-    """What happened in the time that is asked about, which ends at `t`. All but changes are as the page gets them."""
+    """The history of the period under examination, which ends at `t`. All but `changes` are in the UI's format."""
 
     t: float
     tracks: Tracks
@@ -65,7 +65,7 @@ class Past:
 
 
 def refusals(past: Past, least: int = 1) -> Iterator[Suspect]:
-    """Controllers meet conflicts and missing objects every day, so these count only if they go on and on."""
+    """Yield rejected writes that never succeeded. Conflicts and NotFound are routine, so they need more repeats."""
     written = {(change.writer, change.track.key): change.t for change in past.changes}
     lasting = (each for each in past.refusals if each["t"] > written.get((each["writer"], each["key"]), -1.0))
     for same in _grouped(lasting, lambda each: (each["writer"], each["what"], each["code"])):
@@ -96,7 +96,7 @@ def reverts(past: Past) -> Iterator[Suspect]:
 
 
 def _undoings(past: Past) -> list[list[Undoing]]:
-    """Of the most contested field of each object."""
+    """Return the reverted edits of each object's most contested field."""
     writes = ((change, edit) for change in past.changes for edit in change.edits if _is_asked_for(change, edit))
     found: dict[Track, list[Undoing]] = {}
     for same in _grouped(writes, lambda write: (write[0].track, write[1].path)):
@@ -112,12 +112,12 @@ def _undoings(past: Past) -> list[list[Undoing]]:
 
 
 def _is_asked_for(change: Change, edit: Edit) -> bool:
-    """Built-in kinds' status has several writers by design."""
+    """Return whether an edit counts towards a fight. The status of built-in kinds has several writers by design."""
     return not edit.is_bookkeeping and (change.track.is_custom or edit.path[0] != "status")
 
 
 def churn(past: Past) -> Iterator[Suspect]:
-    """The same name, or the same generated one, comes and goes."""
+    """Yield objects that are repeatedly deleted and recreated, or created without end, by name or generateName."""
     lives = (change for change in past.changes if change.op in ("created", "deleted"))
     for same in _grouped(lives, lambda change: (change.track.kind, change.track.namespace, _stem(change))):
         again = [(gone, made) for gone, made in pairwise(same) if (gone.op, made.op) == ("deleted", "created")]
@@ -154,7 +154,7 @@ def hot_loops(past: Past) -> Iterator[Suspect]:
 
 
 def unfollowed(past: Past) -> Iterator[Suspect]:
-    """A custom resource's spec changed, and what it owns still has the old value; or nobody reacted at all."""
+    """Yield custom resource spec changes that owned objects did not follow, or that got no reaction at all."""
     asked = {change.track: change for change in past.changes if change.track.is_custom and _sets_spec(change)}
     families: dict[Track | None, list[Change]] = defaultdict(list)
     for each in past.changes:
@@ -190,7 +190,7 @@ def _sets_spec(change: Change) -> bool:
 
 
 def _holders(value: Any, edit: Edit, field: str = "") -> Iterator[str]:
-    """Fields that have the edit's old value. A number or a flag counts only under the same name."""
+    """Yield the fields that hold the edit's old value. Numbers and booleans count only under the same field name."""
     if isinstance(value, dict):
         for key, item in value.items():
             if field or key not in ("metadata", "status", "kind", "apiVersion"):
@@ -213,7 +213,7 @@ def faults(past: Past) -> Iterator[Suspect]:
 
 
 def logged_errors(past: Past) -> Iterator[Suspect]:
-    """The error that each source logged most often; of equals the last, as a traceback ends with what matters."""
+    """Yield each source's most frequent error. The last wins a tie, because a traceback ends with its cause."""
     errors = (line for line in past.logs if _ERROR.search(line["text"]) and not line["text"].startswith(" "))
     for lines in _grouped(errors, lambda line: (line["object"], line["source"])):
         counts = Counter(re.sub(r"\d+", "", line["text"]) for line in lines)
@@ -224,7 +224,7 @@ def logged_errors(past: Past) -> Iterator[Suspect]:
 
 
 def _grouped(items: Iterable[T], key: Callable[[T], Hashable]) -> list[list[T]]:
-    """The largest group first."""
+    """Group the items by key, with the largest group first."""
     groups: dict[Hashable, list[T]] = defaultdict(list)
     for item in items:
         groups[key(item)].append(item)

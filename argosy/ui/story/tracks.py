@@ -1,4 +1,4 @@
-"""Every object of a recording with its changes. The page knows an object by the number of its track."""
+"""Follows each object of a recording through its changes. The web UI identifies an object by its track ID."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _OPS: Final[dict[str, Op]] = {"create": "created", "update": "changed", "delete"
 
 @dataclass(eq=False, slots=True)
 class Track:
-    """One name: an object that is deleted and created again stays on its track."""
+    """The history of one key. An object that is deleted and recreated stays on the same track."""
 
     id: int
     key: str
@@ -35,11 +35,11 @@ class Track:
     name: str
     is_custom: bool
     body: JsonObject | None = None
-    """As it is now."""
+    """The object's current content, or None if it does not exist."""
 
     @property
     def is_routine(self) -> bool:
-        """It is written all the time, and that means nothing."""
+        """Whether the object is written so regularly that its changes mean nothing."""
         return self.kind == "Lease" and not self.is_custom
 
     def as_json(self) -> JsonObject:
@@ -61,19 +61,19 @@ class Change:
     writer: str
     user: str
     body: JsonObject
-    """Afterwards; for a deletion, the last that it was."""
+    """The object after the change or, for a deletion, its last state."""
     edits: list[Edit] = field(default_factory=list)
-    """Of `changed` only."""
+    """The changed fields. Empty unless `op` is `changed`."""
 
 
 def writer_of(line: Line) -> str:
-    """The field manager, which tells programs of one user apart, or else the user."""
+    """Return the field manager, which distinguishes the programs of one user, or else the user."""
     manager: str = line.get("manager", "")
     return manager if manager not in ("", "unknown") else re.sub("^system:(?=kube-)", "", line.get("user", ""))
 
 
 def is_built_in(user: str) -> bool:
-    """One of the cluster's own components."""
+    """Return whether the user is one of the cluster's own components."""
     return user.startswith(_BUILT_IN)
 
 
@@ -85,7 +85,7 @@ class Tracks:
         self._by_uid: dict[str, Track] = {}
 
     def introduce(self, key: str, obj: JsonObject) -> None:
-        """Give it a track, so that others can refer to it even if its own line comes after theirs."""
+        """Create an object's track in advance, so that earlier lines can refer to it."""
         track = self.by_key.get(key)
         if track is None:
             kind, group = str(obj.get("kind", "")), str(obj.get("apiVersion", "")).rpartition("/")[0]
@@ -97,7 +97,7 @@ class Tracks:
         self._by_uid[meta.uid(obj)] = track
 
     def change(self, t: float, line: Line) -> Change | None:
-        """Take an `object` or `change` line with its whole object. None for the deletion of what was never seen."""
+        """Apply an `object` or `change` line with its whole object. Return None if it deletes an unknown object."""
         track = self.by_key.get(line["key"])
         if track is None:
             return None
@@ -117,11 +117,11 @@ class Tracks:
         return self._by_name.get((kind, namespace, name)) or self._by_name.get((kind, "", name))
 
     def referred_to(self, reference: JsonObject) -> Track | None:
-        """By an Event or an endpoint."""
+        """Return the track that an Event's or an endpoint's object reference points to."""
         kind, namespace, name = (reference.get(each, "") for each in ("kind", "namespace", "name"))
         return self._by_uid.get(reference.get("uid") or "none") or self.named(kind, namespace, name)
 
     def owner_of(self, obj: JsonObject) -> Track | None:
-        """Its controller, or else its first owner."""
+        """Return the track of the object's controller, or else of its first owner."""
         owner = meta.controller_of(obj) or next(iter(meta.owner_references(obj)), None)
         return None if owner is None else self._by_uid.get(owner.get("uid") or "none")

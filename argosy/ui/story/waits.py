@@ -1,4 +1,4 @@
-"""What waits and why, at chosen moments: `argosy.why` is asked about the cluster as it was then."""
+"""Finds which objects are waiting, and why, by running `argosy.why` on selected moments of a recording."""
 
 from __future__ import annotations
 
@@ -16,24 +16,24 @@ from argosy.why.rules.phrases import subject
 MAX_ITEMS: Final = 40
 MAX_MOMENTS: Final = 400
 BUDGET: Final = 50_000
-"""Objects looked at in all moments together: a larger cluster gets fewer moments."""
+"""The total number of objects to examine over all moments, so a larger cluster gets fewer moments."""
 
 
 @dataclass(frozen=True)
 class Wait:
     track: Track
     culprit: Track
-    """What its first finding is about: itself, or something that it needs."""
+    """The subject of the first finding: the object itself or something that it depends on."""
     finding: why.Finding
 
     @property
     def cause(self) -> str:
-        """As `why` words it, of the culprit."""
+        """The cause as `argosy.why` words it, where "it" means the culprit."""
         return self.finding.cause.removesuffix(" (see above)")
 
     @property
     def title(self) -> str:
-        """The cause for a reader who has no object in mind."""
+        """The cause as a standalone sentence, with a leading "it" replaced by the culprit's kind and name."""
         named = re.sub(r"^it\b", lambda _: f"{self.culprit.kind} {self.culprit.name}", self.cause)
         return named[:1].upper() + named[1:]
 
@@ -43,8 +43,11 @@ class Wait:
 
 
 def moments(times: Sequence[float], objects: int) -> set[float]:
-    """Which of the times of changes to look at. Half go by their number, for bursts; half are the last of equal
-    stretches of time, for the calm after each."""
+    """Choose which of the change times to examine.
+
+    Half are evenly spaced by index, to cover bursts. The others are the last in each of equal time intervals, to
+    cover the calm after a burst.
+    """
     half = max(3, min(MAX_MOMENTS, BUDGET // max(objects, 1)) // 2)
     if len(times) <= 2 * half:
         return set(times)
@@ -53,7 +56,7 @@ def moments(times: Sequence[float], objects: int) -> set[float]:
 
 
 def waiting(snapshot: why.Snapshot, tracks: Tracks) -> list[Wait]:
-    """The likely cause first. The tracks have to be at the snapshot's moment."""
+    """Return the waiting objects, most likely cause first. `tracks` must be at the snapshot's moment."""
     unwell = why.unwell(snapshot)
     if not unwell:
         return []

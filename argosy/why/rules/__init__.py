@@ -1,1 +1,1 @@
-"""The rules, a file for each subject. All are pure: they read a `Snapshot` and give findings."""
+"""The diagnosis rules, one module per subject. All are pure: they read a `Snapshot` and return findings."""

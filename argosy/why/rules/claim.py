@@ -1,4 +1,4 @@
-"""Why a PersistentVolumeClaim has no volume, and which claims keep a pod from starting."""
+"""Explains why a PVC has no volume, and which PVCs keep a pod from starting."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ KIND = "PersistentVolumeClaim"
 
 
 def likeness(snapshot: Snapshot, pod: JsonObject, name: str) -> Hashable:
-    """Equal for the claims of a set's pods that have the same trouble."""
+    """Return a key that is equal for PVCs with the same problem, so that a StatefulSet's pods are grouped."""
     claim = snapshot.get(KIND, meta.namespace(pod), name)
     return name if claim is None else (storage.claim_class(claim), meta.status(claim).get("phase"))
 
@@ -32,7 +32,7 @@ def of_pod(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
             )
             found.append(Finding(Reason.STORAGE, subject(pod), f"its claim {name} is being deleted", (), *next_step))
         elif claim is not None:
-            # What a bound claim still waits for keeps no pod from starting.
+            # Pending changes to a bound PVC do not keep a pod from starting.
             found += () if meta.status(claim).get("phase") == "Bound" else judge(snapshot, claim).findings
         elif snapshot.lacks(KIND, namespace, name):
             evidence = (hint(name, snapshot.names(KIND, namespace)),)
@@ -106,7 +106,7 @@ def _volume_keys(volume: JsonObject) -> list[tuple[str, str | None]]:
 
 
 def _by_hand(snapshot: Snapshot, claim: JsonObject, class_: JsonObject | None) -> Verdict:
-    """Of a claim for which nobody makes a volume."""
+    """Diagnose a PVC that is not dynamically provisioned and so needs an existing volume."""
     name, asked = storage.claim_class(claim), meta.spec(claim).get("volumeName")
     by_key = snapshot.index("PersistentVolume", "", _volume_keys)
     volumes = by_key.get(("name", asked) if asked else ("class", name), [])

@@ -1,4 +1,4 @@
-"""Why one container does not run, or is not ready: how it ended, its probes, and the end of its log."""
+"""Explains why a container is not running or not ready, from its exit status, its probes and its log."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from argosy.why.snapshot import Snapshot, event_time, seconds
 
 LOG_LINES: Final = 8
 SETTLED_S: Final = 60.0
-"""A container that was restarted several times counts as crashing until it has run for so long."""
+"""A container that restarted several times counts as crashing until it has run for this long."""
 _EXIT_CODES: Final = {
     0: "success",
     1: "a general error",
@@ -28,14 +28,14 @@ _EXIT_CODES: Final = {
 }
 _SIGNALS: Final = {128 + each.value: each.name for each in signal.Signals if each.value < 32}
 _NO_CAPABILITY: Final = ("capset: ", "unable to apply caps")
-"""What crun and runc say."""
+"""The errors that crun and runc report for an unavailable capability."""
 _RUNTIME_PREAMBLE: Final = re.compile(r"^.*(?:OCI runtime \w+ failed|unable to start container process): ")
 _NO_LOG: Final = "its log is empty"
 _NOT_STARTED: Final = ("StartError", "ContainerCannotRun")
 
 
 def exit_text(ended: JsonObject) -> str:
-    """`exit code 127 (command not found)`."""
+    """Describe a container's exit, such as `exit code 127 (command not found)`."""
     code = ended.get("exitCode", 0)
     meaning = "OOMKilled" if ended.get("reason") == "OOMKilled" else _EXIT_CODES.get(code) or _SIGNALS.get(code)
     return f"exit code {code} ({meaning})" if meaning else f"exit code {code}"
@@ -47,7 +47,7 @@ def state_of(status: JsonObject, name: str, field: str = "state") -> JsonObject 
 
 
 def bad_end(status: JsonObject, now: float) -> JsonObject | None:
-    """How its last run ended, if that is what is wrong with it. A crash loop shows three states by turns."""
+    """Return the last termination if that is the container's problem. A crash loop cycles through three states."""
     ended, running = state_of(status, "terminated"), state_of(status, "running")
     before = state_of(status, "terminated", "lastState")
     if ended is not None:
@@ -72,7 +72,7 @@ class Container:
         self.waiting = state_of(status, "waiting") or {}
 
     def state(self) -> str:
-        """As kubectl has it, in one line."""
+        """Describe the container's state in one line, in kubectl's terms."""
         restarts = self.status.get("restartCount", 0)
         if (ended := state_of(self.status, "terminated")) is not None:
             state = f"terminated ({ended.get('reason') or 'no reason given'})"
@@ -91,7 +91,7 @@ class Container:
         return may_end and ended is not None and ended.get("exitCode", 0) == 0
 
     def crash(self, ended: JsonObject) -> Finding:
-        """`ended` is the run that `bad_end` gave."""
+        """Explain why the container terminated. `ended` is the result of `bad_end`."""
         snapshot, pod = self.snapshot, self.pod
         state = f"state: {self.state()}"
         message = str(ended.get("message") or "")
@@ -117,7 +117,7 @@ class Container:
         return self.finding(Reason.CRASH, f"{verb} with {exit_text(ended)}", evidence, next_step)
 
     def unready(self) -> Finding:
-        """Of one that runs."""
+        """Explain why a running container is not ready."""
         since = self.snapshot.age((state_of(self.status, "running") or {}).get("startedAt"))
         follow = "follow its log", about(self.snapshot, "logs", self.pod, "-c", self.name, "--follow")
         if self.runs_once:
@@ -149,7 +149,7 @@ class Container:
         ]
 
     def _was_killed_by(self, probe: str, ended: JsonObject) -> bool:
-        # Repeated events are written late or not at all, so a run that ended by a signal needs no event of its own.
+        # Repeated events are written late or not at all, so an older event suffices for a run killed by a signal.
         by_signal = ended.get("exitCode") in (137, 143)
         return bool(self.spec.get(f"{probe}Probe")) and any(
             f"failed {probe} probe" in str(event.get("message"))
@@ -177,14 +177,14 @@ class Container:
         return f"the probe runs {command[0]}" if command else ""
 
     def _read_log(self) -> tuple[str, str] | None:
-        """Of the run that ended; None if it is known to have written nothing."""
+        """Return the advice and command to read the terminated run's log, or None if that is known to be empty."""
         if self._logs() == [_NO_LOG]:
             return None
         flags = ["--previous"] if state_of(self.status, "terminated") is None else []
         return "read its whole log", about(self.snapshot, "logs", self.pod, "-c", self.name, *flags)
 
     def _logs(self) -> list[str]:
-        """Of this run and of the one before; what both say is shown once."""
+        """Return the log tails of the current and previous runs, or just one if they are identical."""
         has_run_before = state_of(self.status, "terminated", "lastState") is not None
         now = self.snapshot.log(self.pod, self.name)
         before = self.snapshot.log(self.pod, self.name, previous=True) if has_run_before else None
@@ -197,7 +197,7 @@ class Container:
 
 
 def containers_of(snapshot: Snapshot, pod: JsonObject) -> list[Container]:
-    """In the order in which they start."""
+    """Return a pod's containers in start order."""
     found = []
     for specs, statuses in (("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")):
         by_name = {each.get("name"): each for each in meta.status(pod).get(statuses) or ()}

@@ -1,4 +1,4 @@
-"""Why the API server refuses what a controller creates: quota, Pod Security, webhooks, a missing service account."""
+"""Explains why a controller's creates are rejected: quota, Pod Security, webhooks or a missing ServiceAccount."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _CONFIGURATIONS: Final = ("ValidatingWebhookConfiguration", "MutatingWebhookConf
 
 
 def finding(snapshot: Snapshot, workload: JsonObject, message: str) -> Finding:
-    """`message` is that of a FailedCreate event or a ReplicaFailure condition; `workload` has the template."""
+    """Explain the `message` of a FailedCreate event or ReplicaFailure condition. `workload` has the template."""
     said, namespace, name = _PREAMBLE.sub("", message), meta.namespace(workload), subject(workload)
     edit = about(snapshot, "edit", workload)
     if found := _QUOTA.search(said):

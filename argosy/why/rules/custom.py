@@ -1,6 +1,6 @@
-"""Any kind without rules of its own, by what the API's conventions say of `status`.
+"""Diagnoses any kind that has no rules of its own, using the API conventions for `status`.
 
-A custom resource's status may have any shape, so nothing is taken for granted here.
+A custom resource's status may have any shape, so every field's type is checked.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ _GOOD: Final = (
     *("Ready", "Available", "Healthy", "Synced", "Reconciled", "Succeeded", "Established", "Accepted"),
     *("Programmed", "ResolvedRefs", "AbleToScale", "ScalingActive"),
 )
-"""Ends of types of conditions that ought to be True."""
+"""The suffixes of condition types that should be True."""
 _BAD: Final = (
     "Failed",
     "Failure",
@@ -30,7 +30,7 @@ _BAD: Final = (
     "Unhealthy",
     "Unavailable",
 )
-"""And of those that ought not to be."""
+"""The suffixes of condition types that should not be True."""
 SILENT: Final = "it exists, and reports no trouble"
 _BAD_PHASES: Final = ("failed", "error", "degraded", "lost")
 
@@ -74,7 +74,7 @@ def judge(snapshot: Snapshot, obj: JsonObject) -> Verdict:
 
 
 def _without_status(snapshot: Snapshot, obj: JsonObject) -> Verdict:
-    """Events are all that its controller may have left."""
+    """Diagnose a custom resource without a status. Events are the only possible trace of its controller."""
     events = snapshot.events(obj)
     if events and events[-1].get("type") == "Warning":
         evidence = (str(events[-1].get("message") or ""),)

@@ -1,4 +1,4 @@
-"""Why something that was deleted is still there."""
+"""Explains why a deleted object still exists."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from argosy.why.rules.phrases import about, listed, merge_patch, subject
 from argosy.why.snapshot import EVERY_KIND, Snapshot, event_time, kind_of, seconds
 
 SLACK_S: Final = 5.0
-"""What controllers and nodes may take beyond the time of deletion."""
+"""How long past the deletionTimestamp controllers and kubelets may take."""
 OVERDUE_S: Final = 30.0
 """After this long beyond its grace period a pod is stuck, even if no Event says why."""
 _LONG_ID: Final = re.compile(r"\b([0-9a-f]{12})[0-9a-f]{52}\b")
@@ -24,7 +24,7 @@ _DEFINITION: Final = "customresourcecleanup.apiextensions.k8s.io"
 
 
 def is_in_time(snapshot: Snapshot, obj: JsonObject) -> bool:
-    """Whether it is being deleted and not overdue. A pod's time stamp is the end of its grace period."""
+    """Return whether the object is being deleted and not overdue. A pod's timestamp includes its grace period."""
     return meta.is_deleting(obj) and snapshot.now < seconds(meta.metadata(obj)["deletionTimestamp"]) + SLACK_S
 
 
@@ -34,7 +34,7 @@ def summary(snapshot: Snapshot, obj: JsonObject) -> str:
 
 
 def awaited(snapshot: Snapshot, obj: JsonObject) -> list[JsonObject]:
-    """What has to go before it can, and is being deleted, too."""
+    """Return the terminating objects that must disappear before this one can."""
     held, found = meta.finalizers(obj), list[JsonObject]()
     if kind_of(obj) == "Namespace":
         found = snapshot.all(EVERY_KIND, meta.name(obj))
@@ -65,7 +65,7 @@ def _stuck_on_node(snapshot: Snapshot, pod: JsonObject) -> Finding | None:
 
 
 def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
-    """What holds the object itself."""
+    """Return what blocks the deletion of the object itself."""
     held = meta.finalizers(obj)
     wait = "wait for it", about(snapshot, "wait", obj, "--for=delete")
     if storage.PVC_PROTECTION in held:

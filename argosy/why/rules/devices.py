@@ -1,6 +1,6 @@
-"""Why a ResourceClaim gets no devices, and which claims keep a pod from its node.
+"""Explains why a ResourceClaim gets no devices, and which claims keep a pod from being scheduled.
 
-The scheduler only counts the nodes where it found none. Here its allocator is asked again, request by request.
+The scheduler reports only how many nodes had no devices, so this module reruns its allocator, request by request.
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ FREE: Final = "free"
 
 
 def _evaluate(text: str, driver: str, offer: JsonObject) -> bool | str:
-    """Raises ImportError where only the client is installed."""
+    """Evaluate a CEL device selector. Raises ImportError if only the client is installed."""
     from argosy.cel import devices
 
     return devices.selects(text, driver, offer)
 
 
 def of_pod(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
-    """Of one without a node."""
+    """Return the ResourceClaim problems of an unscheduled pod."""
     space, found = meta.namespace(pod), list[Finding]()
     for entry in claims.entries(pod):
         claim = snapshot.get(KIND, space, entry.claim or "")
@@ -97,7 +97,7 @@ def _inventory(snapshot: Snapshot) -> tuple[list[Sequence[Pool]], requests.Clust
 
 
 def _unallocated(snapshot: Snapshot, claim: JsonObject, owner: JsonObject) -> list[Finding]:
-    """Nothing if some node has devices for the claim. `owner` is what the finding is about."""
+    """Explain why no node has devices for the claim, if that is so. `owner` is the finding's subject."""
     options = [option for request in requests.requests_of(claim) for option in request]
     for name in dict.fromkeys(option.class_name for option in options):
         if snapshot.lacks("DeviceClass", "", name):
@@ -107,7 +107,7 @@ def _unallocated(snapshot: Snapshot, claim: JsonObject, owner: JsonObject) -> li
         return []
     views, cluster = snapshot.cached(("devices",), lambda: _inventory(snapshot))
     try:
-        # Every node, as the scheduler fails for an error on any.
+        # Try every node, because an error on any node makes scheduling fail.
         fits = snapshot.cached(
             ("devices fit", repr(meta.spec(claim))),
             lambda: sum(allocator.allocate([claim], view, cluster, MAX_STEPS) is not None for view in views),

@@ -1,4 +1,4 @@
-"""What waits for a CSI driver: a pod for the driver itself or for an attachment, a claim for a change or its data."""
+"""Explains waits for a CSI driver: registration, attachment, and a PVC's expansion, modification or population."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ def _all_pods(snapshot: Snapshot) -> str:
 
 
 def of_pod(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
-    """Of one that has a node, and has not started."""
+    """Return the CSI problems of a pod that is scheduled but has not started."""
     where, found = meta.spec(pod)["nodeName"], list[Finding]()
     for name, driver, volume in _volumes(snapshot, pod):
         if storage.CONTROLLER_ATTACHES not in meta.annotations(snapshot.get("Node", "", where) or {}):
-            break  # a hollow node needs no driver
+            break  # A hollow node needs no driver.
         finding = _unregistered(snapshot, pod, name, driver)
         if finding is None and volume and storage.needs_attachment(snapshot.get("CSIDriver", "", driver)):
             finding = _unattached(snapshot, pod, name, volume)
@@ -37,7 +37,7 @@ def of_pod(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
 
 
 def _volumes(snapshot: Snapshot, pod: JsonObject) -> Iterator[tuple[str, str, JsonObject]]:
-    """Name in the pod, driver, and the PersistentVolume, which an inline volume lacks."""
+    """Yield each CSI volume's name in the pod, its driver, and its PV, which is empty for an inline volume."""
     for source in storage.used_volumes(pod):
         claim = snapshot.get(CLAIM, meta.namespace(pod), storage.pod_claim_name(pod, source) or "")
         volume = snapshot.get("PersistentVolume", "", storage.claim_volume(claim or {})) or {}
@@ -109,7 +109,7 @@ def _taken(snapshot: Snapshot, pod: JsonObject, name: str, volume: JsonObject, a
 
 
 def of_bound(snapshot: Snapshot, claim: JsonObject) -> list[Finding]:
-    """What it asks for and has not got."""
+    """Return findings for a bound PVC's unfinished expansion or VolumeAttributesClass change."""
     found = [_growth(snapshot, claim)] if storage.is_growing(claim) else []
     wanted = meta.spec(claim).get("volumeAttributesClassName")
     if wanted and wanted != meta.status(claim).get("currentVolumeAttributesClassName"):
@@ -166,7 +166,7 @@ def _modification(snapshot: Snapshot, claim: JsonObject, wanted: str) -> Finding
 
 
 def of_populated(snapshot: Snapshot, claim: JsonObject) -> Finding | None:
-    """Of a claim without a volume that is to be filled from neither a claim nor a snapshot."""
+    """Diagnose an unbound PVC whose data source needs a volume populator. Return None for other PVCs."""
     source = meta.spec(claim).get("dataSourceRef") or {}
     group, name, namespace = source.get("apiGroup") or "", source.get("name", ""), meta.namespace(claim)
     if not source or (group, source.get("kind")) in (snapshots.FROM_CLAIM, snapshots.FROM_SNAPSHOT):

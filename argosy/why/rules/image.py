@@ -1,4 +1,4 @@
-"""Why a container's image is not on its node."""
+"""Explains why a container's image is not on its node."""
 
 from __future__ import annotations
 
@@ -26,17 +26,17 @@ def _on_node(container: Container) -> list[str]:
 
 
 def _set_image(container: Container, advice: str, image: str) -> tuple[str, str]:
-    """An image is the one thing that a pod lets change."""
+    """Return the advice and command to set the image. Unlike most of a pod's spec, it can be changed in place."""
     source = source_of(container.snapshot, container.pod)
     source = container.pod if kind_of(source) == "Job" else source
     return advice, about(container.snapshot, "set image", source, f"{container.name}={image}")
 
 
 def finding(container: Container) -> Finding:
-    """Of a container that waits for a reason of `WAITING`."""
+    """Explain a container whose waiting reason is in `WAITING`."""
     snapshot, pod = container.snapshot, container.pod
     image, reason = str(container.spec.get("image", "")), container.waiting.get("reason")
-    # The runtime wraps the registry's answer in clauses that each repeat the image's name.
+    # The runtime wraps the registry's response in clauses that each repeat the image's name.
     said = str(container.waiting.get("message") or "")
     said = said.rpartition("ErrImagePull: ")[2].rpartition(f'{image}": ')[2]
     evidence = [f"state: {container.state()}", said]

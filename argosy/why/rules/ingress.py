@@ -1,4 +1,4 @@
-"""Why an Ingress is not served: its class and controller, its Services and ports, its certificates."""
+"""Explains why an Ingress is not served: its class, controller, Services, ports or certificates."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _CLASS_ANNOTATION: Final = "kubernetes.io/ingress.class"
 _DEFAULT_CLASS: Final = "ingressclass.kubernetes.io/is-default-class"
 _OWN_CONTROLLER: Final = "argosy.dev/ingress-nginx"
 _SEEN_HERE: Final = ("service ", "there is no service ", "TLS secret ")
-"""Complaints of the controller about other objects. Their events outlast the cure, so the objects are looked at."""
+"""The controller's events about other objects. They outlast the fix, so those objects are checked directly."""
 
 
 def judge(snapshot: Snapshot, ingress: JsonObject) -> Verdict:
@@ -65,7 +65,7 @@ def _unserved(snapshot: Snapshot, ingress: JsonObject) -> Finding:
 
 
 def _backends(ingress: JsonObject) -> dict[str, JsonObject]:
-    """Those that are Services, by their JSON pointers."""
+    """Return the Ingress's Service backends, keyed by JSON pointer."""
     spec = meta.spec(ingress)
     found = {"/spec/defaultBackend": spec.get("defaultBackend") or {}}
     for at, rule in enumerate(spec.get("rules") or ()):
@@ -147,7 +147,7 @@ def _certificates(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
 
 
 def _rejections(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
-    """What the controller has complained of since the Ingress was last changed."""
+    """Return what the controller has rejected since the Ingress was last changed."""
     writes = [each for each in meta.metadata(ingress).get("managedFields") or () if not each.get("subresource")]
     changed_s = max((seconds(each.get("time")) for each in writes), default=0.0)
     said = [

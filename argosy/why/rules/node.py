@@ -1,4 +1,4 @@
-"""Why a node takes no pods, or does not run those it has."""
+"""Explains why a node accepts no new pods, or does not run the pods that it has."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def is_lost(snapshot: Snapshot, name: str) -> bool:
 
 
 def can_run(snapshot: Snapshot, pod: JsonObject) -> bool:
-    """Whether its node, if it has one, is fit for it: a pod in the node's own network needs no network plug-in."""
+    """Return whether the pod's node, if it has one, can run it. A hostNetwork pod needs no CNI plugin."""
     name = meta.spec(pod).get("nodeName", "")
     if not name or not is_lost(snapshot, name):
         return True
@@ -35,7 +35,7 @@ def can_run(snapshot: Snapshot, pod: JsonObject) -> bool:
 
 
 def lost(snapshot: Snapshot, name: str) -> Finding | None:
-    """What keeps the node of that name from running pods at all."""
+    """Return why the named node is missing or not Ready, or None if it is not known to be either."""
     if not is_lost(snapshot, name):
         return None
     node = snapshot.get("Node", "", name)

@@ -1,4 +1,4 @@
-"""What all rules say alike: how objects are named, counted and listed, and what was probably meant."""
+"""Wording that all rules share: naming, counting and listing objects, and suggesting names and commands."""
 
 from __future__ import annotations
 
@@ -20,16 +20,16 @@ _SHORT: Final = {"PersistentVolumeClaim": "pvc", "PersistentVolume": "pv"}
 
 
 class Verdict(NamedTuple):
-    """What a kind's rule says of an object. Without findings it is well."""
+    """A rule's result for one object. The object is healthy if there are no findings."""
 
     summary: str
     findings: Sequence[Finding] = ()
     may_be_meant: bool = False
-    """Then it is told only to who asks about this object."""
+    """Whether the state may be intentional. If so, it is reported only on a query for this object or its kind."""
 
 
 def named(kind: str, name: str) -> str:
-    """As kubectl takes it."""
+    """Format a kind and a name as a kubectl argument, such as `pvc/data`."""
     return f"{_SHORT.get(kind) or kind.lower()}/{name}"
 
 
@@ -52,12 +52,12 @@ def pairs(labels: dict[str, str]) -> str:
 
 
 def nearest(name: str, names: Sequence[str]) -> str:
-    """The one that was probably meant, or nothing."""
+    """Return the name that was probably meant, or an empty string."""
     asked = name.lower()
     by_lower = names.around(asked) if isinstance(names, Names) else {each.lower(): each for each in names}
     if asked in by_lower:
         return by_lower[asked]
-    # difflib is too slow for thousands, so it gets those with about the same letters.
+    # difflib is too slow for thousands of names, so it gets only those with similar letters.
     letters = set(asked)
     some = heapq.nsmallest(
         MAX_COMPARED, by_lower, key=lambda each: len(letters.symmetric_difference(each)) + abs(len(each) - len(asked))
@@ -69,20 +69,20 @@ def nearest(name: str, names: Sequence[str]) -> str:
 
 
 def hint(name: str, names: Sequence[str]) -> str:
-    """A line of evidence about a name that is not among `names`."""
+    """Return a line of evidence for a missing name: the closest match, or else the existing `names`."""
     if near := nearest(name, names):
         return f"did you mean {near}?"
     return f"there {'is' if len(names) == 1 else 'are'}: {listed(names)}" if names else ""
 
 
 def last_message(snapshot: Snapshot, obj: JsonObject, *reasons: str) -> str:
-    """Of its newest event of one of these reasons."""
+    """Return the message of the object's newest event with one of these reasons, or an empty string."""
     events = snapshot.events(obj, *reasons)
     return str(events[-1].get("message") or "") if events else ""
 
 
 def about(snapshot: Snapshot, verb: str, obj: JsonObject, *words: str) -> str:
-    """A kubectl command for that object."""
+    """Return a kubectl command for the object."""
     return snapshot.kubectl(meta.namespace(obj), *verb.split(), subject(obj), *words)
 
 
@@ -91,13 +91,13 @@ def merge_patch(snapshot: Snapshot, obj: JsonObject, change: JsonObject) -> str:
 
 
 def replacement(snapshot: Snapshot, obj: JsonObject, path: str, value: object) -> str:
-    """The command that sets one field, by its JSON pointer."""
+    """Return the kubectl command that replaces the field at a JSON pointer."""
     change = [{"op": "replace", "path": path, "value": value}]
     return about(snapshot, "patch", obj, "--type=json", "-p", json.dumps(change, separators=(",", ":")))
 
 
 def source_of(snapshot: Snapshot, pod: JsonObject) -> JsonObject:
-    """Where a pod's spec is changed: the workload whose template it came from, or else the pod."""
+    """Return the object to edit to change a pod's spec: the workload with its template, or else the pod."""
     found = pod
     for kinds in (("ReplicaSet", "StatefulSet", "DaemonSet", "Job"), ("Deployment", "CronJob")):
         owner = meta.controller_of(found) or {}
@@ -109,7 +109,7 @@ def source_of(snapshot: Snapshot, pod: JsonObject) -> JsonObject:
 
 
 def change(snapshot: Snapshot, pod: JsonObject, what: str, verb: str = "edit", *words: str) -> tuple[str, str]:
-    """(advice, command) for a change of a pod's spec, which only a workload's template allows."""
+    """Return the advice and command to change a pod's spec, through its workload or manifest if it has one."""
     if meta.is_mirror(pod):
         node = str(meta.spec(pod).get("nodeName"))
         command = snapshot.argosy("node", "exec", node) + " -- ls /etc/kubernetes/manifests"
@@ -121,6 +121,6 @@ def change(snapshot: Snapshot, pod: JsonObject, what: str, verb: str = "edit", *
 
 
 def anew(snapshot: Snapshot, obj: JsonObject, what: str) -> tuple[str, str]:
-    """(advice, command) for a change of what cannot be changed."""
+    """Return the advice and command to change an immutable field by recreating the object."""
     again = snapshot.kubectl(meta.namespace(obj), "apply", "-f", "FILE")
     return f"{what}; then make it anew from its file", f"{about(snapshot, 'delete', obj)} && {again}"

@@ -1,4 +1,4 @@
-"""Why a pod is on no node: which of the scheduler's filters turned down how many nodes, and what it compared."""
+"""Explains why a pod is unscheduled: which scheduler filters rejected how many nodes, and what they compared."""
 
 from __future__ import annotations
 

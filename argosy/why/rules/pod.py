@@ -1,4 +1,4 @@
-"""Why a pod does not run or is not ready, step by step along its way; and many pods, with like ones told once."""
+"""Explains why a pod is not running or not ready, stage by stage, and groups pods with the same problem."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ _NOT_SERVED: Final = {
     ),
     "SMTAlignmentError": ("its node gives out whole cores only", "ask for as many CPUs as free cores have threads"),
 }
-"""Refusals of a node's resource managers, each with its cause and what helps."""
+"""The admission failures of the kubelet's resource managers, each with its cause and advice."""
 
 
 def is_ready(pod: JsonObject) -> bool:
@@ -58,7 +58,7 @@ def _statuses(pod: JsonObject) -> list[JsonObject]:
 
 
 def is_well(pod: JsonObject, now: float) -> bool:
-    """At a glance, by the pod alone."""
+    """Return whether the pod looks healthy from its own status, without events or logs."""
     if meta.status(pod).get("phase") == "Succeeded":
         return not meta.is_deleting(pod)
     running = (each for each in _statuses(pod) if state_of(each, "running") is not None)
@@ -145,7 +145,7 @@ def _ended_by_node(snapshot: Snapshot, pod: JsonObject) -> Finding:
 
 
 def _otherwise(snapshot: Snapshot, pod: JsonObject) -> Finding:
-    """No container says what is wrong."""
+    """Explain an unhealthy pod whose container statuses show no problem."""
     describe = about(snapshot, "describe", pod)
     if meta.status(pod).get("phase", "Pending") == "Pending" and (events := snapshot.events(pod, *_SET_UP)):
         reason, said = events[-1]["reason"], (str(events[-1].get("message") or ""),)
@@ -167,7 +167,7 @@ def _otherwise(snapshot: Snapshot, pod: JsonObject) -> Finding:
 
 
 def _likeness(snapshot: Snapshot, pod: JsonObject) -> Hashable:
-    """Equal for pods that have the same trouble, without a look at events or logs."""
+    """Return a key that is equal for pods with the same problem, without reading events or logs."""
     spec, status = meta.spec(pod), meta.status(pod)
     states: list[object] = []
     for each in _statuses(pod):
@@ -193,7 +193,7 @@ def _likeness(snapshot: Snapshot, pod: JsonObject) -> Hashable:
 
 
 def alike(snapshot: Snapshot, pods: Iterable[JsonObject]) -> list[list[JsonObject]]:
-    """Those that are not well, in groups that have the same trouble."""
+    """Group the unhealthy pods by their problem."""
     groups: dict[Hashable, list[JsonObject]] = {}
     for pod in pods:
         if not is_well(pod, snapshot.now):
@@ -202,14 +202,14 @@ def alike(snapshot: Snapshot, pods: Iterable[JsonObject]) -> list[list[JsonObjec
 
 
 def of_group(snapshot: Snapshot, group: list[JsonObject]) -> list[Finding]:
-    """The first speaks for all."""
+    """Return the findings for a group of similar pods by diagnosing only the first."""
     first = subject(group[0])
     found = _findings(snapshot, group[0])
     return [replace(each, alike=len(group) - 1) if each.subject == first else each for each in found]
 
 
 def of_many(snapshot: Snapshot, pods: Iterable[JsonObject]) -> list[Finding]:
-    """What is wrong with any of them, each cause once. Pods that are stopping in good time are no trouble."""
+    """Return the findings for these pods, each cause once. Terminating pods are ignored until they are overdue."""
     found: dict[tuple[str, str], Finding] = {}
     for group in alike(snapshot, (pod for pod in pods if not deletion.is_in_time(snapshot, pod))):
         for each in of_group(snapshot, group):

@@ -19,18 +19,18 @@ _ASKED_BY: Final = {
     "FELIX_WIREGUARDENABLED": "WireGuard",
     "FELIX_BPFENABLED": "BPF",
 }
-"""Variables by which a manifest asks for a feature of the kernel."""
+"""The environment variables with which a CNI plugin's manifest enables a kernel feature."""
 _NOT_ASKED: Final = ("", "never", "off", "false")
 
 
 def is_plugin(pod: JsonObject) -> bool:
-    """Whether it may bring a CNI configuration."""
+    """Return whether the pod looks like a CNI plugin: it uses hostNetwork and has a hostPath in /etc/cni."""
     paths = ((each.get("hostPath") or {}).get("path", "") for each in meta.spec(pod).get("volumes") or ())
     return bool(meta.spec(pod).get("hostNetwork")) and any(path.startswith("/etc/cni") for path in paths)
 
 
 def awaited(snapshot: Snapshot, node: JsonObject, evidence: tuple[str, ...]) -> Finding:
-    """Of a node that `other_cni.is_awaited`."""
+    """Explain a node that is not Ready because it has no CNI configuration (`other_cni.is_awaited`)."""
     for pod in filter(is_plugin, snapshot.pods_on(meta.name(node))):
         cause = f"it has no network for pods: {subject(pod)} has put no configuration into its {CONFIGURATION}"
         if conditions.is_true(pod, "Ready"):
@@ -64,7 +64,7 @@ def cut_off(snapshot: Snapshot, pods: Iterable[JsonObject]) -> list[Finding]:
 
 
 def beyond_kernel(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
-    """What a pod asks of its node's kernel in vain."""
+    """Return a finding if a CNI plugin's pod enables a feature that its node's kernel lacks."""
     lacked = _lacked(snapshot, pod)
     for container in meta.spec(pod).get("containers") or ():
         for variable in container.get("env") or ():
@@ -78,7 +78,7 @@ def beyond_kernel(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
 
 
 def kernel_limit(snapshot: Snapshot, pod: JsonObject) -> str:
-    """For a plug-in that fails, and whose settings are not in its pod."""
+    """Describe the kernel's missing features, as evidence for a failing CNI plugin configured outside its pod."""
     lacked = _lacked(snapshot, pod)
     return f"its node's kernel lacks {', '.join(lacked)}" if lacked else ""
 

@@ -1,4 +1,4 @@
-"""What NetworkPolicies let into a pod and out of it. They add up: one that allows something is enough."""
+"""Explains what NetworkPolicies allow into and out of a pod. Policies are additive: one that allows is enough."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def _names(policies: Sequence[Policy]) -> list[str]:
 
 
 def _opens(rule: Rule, port: Ports) -> bool:
-    """`port` is one port, with its name if it has one."""
+    """Return whether the rule covers `port`, which is a single port with its name if it has one."""
     return rule.ports is None or any(
         each.protocol == port.protocol
         and (each.name == port.name if each.name else each.first <= port.first <= each.last)
@@ -44,7 +44,7 @@ def _port_text(port: Ports) -> str:
 
 
 def _is(snapshot: Snapshot, peer: Peer | Block, built_in: str) -> bool:
-    """Whether a peer may mean DNS or the ingress, which are no pods. A range of addresses may mean anybody."""
+    """Return whether a peer may match the built-in DNS or ingress, which are not pods. Any ipBlock may match."""
     identity = IDENTITIES[built_in]
     if isinstance(peer, Block):
         return True
@@ -102,7 +102,7 @@ class _Inbound:
 
 
 class Entrance:
-    """Who may connect to one port of a pod."""
+    """The peers that may connect to one port of a pod."""
 
     def __init__(self, snapshot: Snapshot, pod: JsonObject, port: Ports) -> None:
         self._snapshot, self._pod, self._port = snapshot, pod, port
@@ -113,14 +113,14 @@ class Entrance:
         self._title = f"NetworkPolicy {listed(self._inbound.names)}"
 
     def limit(self) -> str:
-        """Who alone is let in; empty if everybody is."""
+        """Describe the only peers that are allowed in, or return an empty string if all are."""
         if self._is_open:
             return ""
         none = ", and there are none" if self._admitted.is_nobody else ""
         return f"{self._title} lets in only {self._admitted.text}{none}"
 
     def closed(self, service: JsonObject) -> Finding | None:
-        """If nobody is let in. A name that no port has is another rule's matter."""
+        """Return a finding if no peer is allowed in. Another rule reports port names that do not resolve."""
         if self._is_open or self._peers or not self._port.first:
             return None
         others = self._inbound.ports
@@ -132,7 +132,7 @@ class Entrance:
         )
 
     def closed_to_ingress(self, ingress: JsonObject) -> Finding | None:
-        """If others are let in, but Argosy's ingress is not."""
+        """Return a finding if some peers are allowed in but Argosy's ingress controller is not."""
         if self._is_open or not self._peers or self._admitted.has_ingress:
             return None
         cause = f"{self._title} keeps the ingress controller from its pods"
@@ -145,7 +145,7 @@ class Entrance:
 
 
 def outward_limit(snapshot: Snapshot, pod: JsonObject) -> str:
-    """What keeps a pod from connecting to others; empty if nothing does."""
+    """Describe how policies restrict a pod's egress, or return an empty string if they do not."""
     return policy_index.derive(snapshot, pod, _outward_limit)
 
 

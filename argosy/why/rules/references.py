@@ -1,4 +1,4 @@
-"""ConfigMaps, Secrets and keys that a pod needs and that are not there. Of their data only the keys are read."""
+"""Finds missing ConfigMaps, Secrets and keys that a pod needs. It reads only their keys, never their values."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ class Reference(NamedTuple):
     kind: str
     name: str
     key: str
-    """Empty: all that it has."""
+    """The required key, or empty if the whole object is used."""
     user: str
-    """`volume config`."""
+    """The part of the pod that has the reference, such as `volume config`."""
 
 
 def of(pod: JsonObject) -> list[Reference]:
-    """What it cannot start without."""
+    """Return the references without which the pod cannot start."""
     spec = meta.spec(pod)
     containers = (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
     found = [each for container in containers for each in _of_container(container)]

@@ -1,4 +1,4 @@
-"""Why a Service leads nowhere: its selector, its pods, its ports, and policies in front of them."""
+"""Explains why a Service is unreachable: its selector, its pods, its ports or NetworkPolicies."""
 
 from __future__ import annotations
 
@@ -52,14 +52,14 @@ def _is_target(declared: JsonObject, port: JsonObject) -> bool:
 
 
 def entrance(snapshot: Snapshot, pod: JsonObject, port: JsonObject) -> Entrance:
-    """Of the pod's port that this port of a Service leads to."""
+    """Return the NetworkPolicy ingress rules for the pod port that this Service port targets."""
     declared = next((each for each in _declared(pod) if _is_target(each, port)), {})
     number = declared.get("containerPort") or (target if isinstance(target := _target(port), int) else 0)
     return Entrance(snapshot, pod, Ports(port.get("protocol", "TCP"), number, number, declared.get("name", "")))
 
 
 def _has_endpoints(snapshot: Snapshot, service: JsonObject, *, by_hand: bool) -> bool | None:
-    """None: it is not known. `by_hand` leaves out what is left of pods that it selected a moment ago."""
+    """Return whether any endpoint is ready, or None if unknown. `by_hand` ignores the controller's stale slices."""
     slices = snapshot.slices(service)
     if slices is None:
         return None
@@ -141,7 +141,7 @@ def _with_distinct_ports(pods: list[JsonObject]) -> list[JsonObject]:
 
 
 def _is_served(pod: JsonObject, port: JsonObject) -> bool:
-    """Whether the pod declares that port or has it probed."""
+    """Return whether the pod declares or probes the Service port's target."""
     is_probed = isinstance(_target(port), int) and _target(port) in _probed(pod)
     return is_probed or any(_is_target(each, port) for each in _declared(pod))
 
@@ -152,8 +152,10 @@ def _port_text(declared: JsonObject) -> str:
 
 
 def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]) -> list[Finding]:
-    """A pod need not declare what it listens on. So a number counts as wrong only beside a declared one that nothing
-    leads to."""
+    """Return findings for targetPorts that match no port of the pods.
+
+    A pod need not declare its ports, so a number counts as wrong only if some declared port is not targeted.
+    """
     ports, found = meta.spec(service).get("ports") or (), []
     spare = [each for each in _declared(pods[0]) if not any(_is_target(each, port) for port in ports)]
     distinct = _shared(snapshot, service, "distinct", lambda: _with_distinct_ports(pods))
@@ -212,7 +214,7 @@ def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
     if miss := _near_miss(snapshot, namespace, selector):
         evidence = f"{subject(miss[0])} comes closest, with {pairs(miss[1])}"
         next_step = "if that was meant, select it", about(snapshot, "set selector", service, pairs(miss[1]))
-    elif snapshot.knows("Pod", namespace):  # else a near miss may yet spare the look into every namespace
+    elif snapshot.knows("Pod", namespace):  # Until then, a near miss may still avoid listing every namespace.
         matching = snapshot.pods("", selectors.from_labels(selector))
         if others := sorted({meta.namespace(pod) for pod in matching} - {namespace}):
             evidence = f"pods in {listed(others)} match it, but a Service selects only in its own namespace"
@@ -222,7 +224,7 @@ def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
 def _near_miss(
     snapshot: Snapshot, namespace: str, selector: Mapping[str, str]
 ) -> tuple[JsonObject, dict[str, str]] | None:
-    """A pod, and the selector that would take it: with a misspelt value or key put right, or one label left out."""
+    """Return a pod and a selector that matches it, found by fixing a misspelled key or value or dropping a label."""
     values = snapshot.pod_labels(namespace)
     corrected = []
     for key, value in selector.items():

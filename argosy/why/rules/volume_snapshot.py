@@ -1,4 +1,4 @@
-"""Why a VolumeSnapshot is not ready or does not go, and why a claim waits for what it is to be a copy of."""
+"""Explains why a VolumeSnapshot is not ready or not deleted, and why a PVC waits for its data source."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def _node_away(snapshot: Snapshot, obj: JsonObject, content: JsonObject | None) 
 
 
 def of_claim(snapshot: Snapshot, claim: JsonObject) -> list[Finding]:
-    """What is wrong with the data source of a claim that has no volume."""
+    """Return the problems with an unbound PVC's data source."""
     source = snapshots.data_source(claim)
     if source is None or source[0] not in (snapshots.FROM_CLAIM, snapshots.FROM_SNAPSHOT):
         return []
@@ -82,7 +82,7 @@ def _awaited_claim(taken: JsonObject) -> list[str]:
 
 
 def held(snapshot: Snapshot, obj: JsonObject) -> Finding | None:
-    """What keeps a snapshot or a claim that is being deleted: copies that are still to be made of it, or its data."""
+    """Return what blocks the deletion of a snapshot or PVC: pending copies of it, or the removal of its data."""
     space, is_snapshot = meta.namespace(obj), kind_of(obj) == KIND
     waiting: list[JsonObject] = []
     if is_snapshot or snapshots.CLONING_PROTECTION in meta.finalizers(obj):

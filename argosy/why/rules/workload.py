@@ -1,4 +1,4 @@
-"""Why a Deployment, ReplicaSet, StatefulSet, DaemonSet, Job or CronJob has not the pods that it asks for."""
+"""Explains why a Deployment, ReplicaSet, StatefulSet, DaemonSet, Job or CronJob lacks its desired pods."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ def _labels(workload: JsonObject) -> str:
 
 
 def _refusal(snapshot: Snapshot, workload: JsonObject, creators: list[JsonObject]) -> list[Finding]:
-    """Of a workload that lacks pods. `creators` are who makes them: itself, or its ReplicaSets."""
+    """Return why a workload's creates are rejected. `creators` holds the workload itself or its ReplicaSets."""
     for each in creators:
         message = (conditions.get(each, "ReplicaFailure") or {}).get("message")
         if not message and kind_of(each) != "ReplicaSet":
             events = snapshot.events(each, "FailedCreate", "SuccessfulCreate")
-            # Pods are created side by side, so the refusal of one may stand before the success of another.
+            # Pods are created concurrently, so one pod's failure may be listed before another's success.
             newest = [event for event in events if event.get("lastTimestamp") == events[-1].get("lastTimestamp")]
             message = next((event.get("message") for event in newest if event["reason"] == "FailedCreate"), "")
         if message:
@@ -40,7 +40,7 @@ def _unattended(snapshot: Snapshot, workload: JsonObject) -> Finding:
 
 
 def judge(snapshot: Snapshot, workload: JsonObject) -> Verdict:
-    """Of what keeps a number of pods running."""
+    """Diagnose a workload that keeps a number of pods running."""
     kind, status, labels = kind_of(workload), meta.status(workload), _labels(workload)
     creators = snapshot.owned(workload, "ReplicaSet", labels) if kind == "Deployment" else [workload]
     pods = [pod for each in creators for pod in snapshot.owned(each, "Pod", labels)]
@@ -53,7 +53,7 @@ def judge(snapshot: Snapshot, workload: JsonObject) -> Verdict:
     updated = status.get("updatedNumberScheduled" if is_daemon else "updatedReplicas", 0)
     is_rolling = _rolls_by_itself(workload) and (updated < wanted or status.get("replicas", 0) > updated)
     summary = f"{ready} of {count(wanted, 'pod')} ready" if wanted or ready else "it asks for no pods"
-    # Pods that ended were replaced, or are about to be: they matter only while some are lacking.
+    # Terminated pods have been or will be replaced, so they matter only while pods are missing.
     found = pod_rules.of_many(snapshot, live if len(live) >= wanted else pods)
     if kind == "StatefulSet" and is_rolling:
         found = _outdated(snapshot, workload, live) or found
@@ -91,7 +91,7 @@ def _rolls_by_itself(workload: JsonObject) -> bool:
 
 
 def _outdated(snapshot: Snapshot, stateful_set: JsonObject, pods: list[JsonObject]) -> list[Finding]:
-    """A set that goes in order waits for a broken pod, even when its template has been put right since."""
+    """Return a finding if an OrderedReady StatefulSet is stuck on a broken pod from an older template."""
     revision = meta.status(stateful_set).get("updateRevision")
     if not revision or meta.spec(stateful_set).get("podManagementPolicy") == "Parallel":
         return []
