@@ -1,7 +1,7 @@
-"""Addresses that move between the machines of a segment: listening on one that is elsewhere, and telling of it.
+"""Listens on, announces and probes floating IP addresses, which move between the machines of a subnet.
 
-Load balancers' addresses are such, and the virtual IP of several control planes. ARP's frames are those of RFC 5227;
-for IPv6 it is neighbour discovery, RFC 4861.
+Load balancer addresses and the control planes' virtual IP are floating. IPv4 uses ARP as in RFC 5227, and IPv6 uses
+neighbor discovery (RFC 4861).
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 PREFIX: Final = "floating:"
-"""Of an address to serve on, `floating:HOST:PORT`."""
+"""Marks a listen address as floating: `floating:HOST:PORT`."""
 ETHER_ARP: Final = 0x0806
 PROBES: Final = 3
 PROBE_S: Final = 0.1
 _REQUEST: Final = bytes.fromhex("0001080006040001")
 _SENDER: Final = slice(28, 32)
 _MOST_FRAMES: Final = 100
-"""That are read for one probe: others' questions arrive, too."""
+"""The most frames read per probe. Other hosts' requests arrive on the same socket."""
 _IP_FREEBIND: Final = 15
 _SOLICITATION: Final = 135
 _ADVERTISEMENT: Final = 136
@@ -28,9 +28,9 @@ _OVERRIDE: Final = 0x20
 _TARGET: Final = slice(8, 24)
 _OF_SENDER: Final = b"\x01\x01"
 _OF_TARGET: Final = b"\x02\x01"
-"""These begin the option with a hardware address."""
+"""This and `_OF_SENDER` are the headers of the target and source link-layer address options."""
 _ON_LINK: Final = 255
-"""The hop limit without which neighbours do not listen."""
+"""The hop limit that neighbor discovery requires."""
 
 
 def allow(sock: socket.socket) -> None:
@@ -39,7 +39,7 @@ def allow(sock: socket.socket) -> None:
 
 
 def bound(host: str, port: int) -> socket.socket:
-    """A TCP socket that gets connections whenever this machine has that address. Raises OSError."""
+    """Return a TCP socket bound to an address that this machine may get only later. May raise OSError."""
     sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_STREAM)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -52,12 +52,12 @@ def bound(host: str, port: int) -> socket.socket:
 
 
 def announcement(hardware: bytes, address: str) -> bytes:
-    """An Ethernet frame with an ARP request of the address for itself."""
+    """Return the Ethernet frame of a gratuitous ARP request for the address."""
     return _request(hardware, address, address)
 
 
 def announce(device: str, addresses: Iterable[str]) -> None:
-    """Neighbours and switches learn at once who answers now. Best effort."""
+    """Announce to neighbors and switches that this machine now has the addresses. Errors are ignored."""
     with contextlib.suppress(OSError), _on(device) as (sock, hardware):
         for address in addresses:
             if ":" in address:
@@ -67,7 +67,7 @@ def announce(device: str, addresses: Iterable[str]) -> None:
 
 
 def is_taken(device: str, address: str) -> bool:
-    """Whether another machine answers for it. Raises OSError."""
+    """Return whether another machine responds to probes for the address. Raises OSError if probing fails."""
     with _on(device) as (sock, hardware):
         if ":" in address:
             return _is_advertised(device, hardware, address)
@@ -82,7 +82,7 @@ def is_taken(device: str, address: str) -> bool:
 
 
 def _advertise(device: str, hardware: bytes, address: str) -> None:
-    """To all neighbours, unasked."""
+    """Send an unsolicited neighbor advertisement to all nodes on the link."""
     target = socket.inet_pton(socket.AF_INET6, address)
     message = bytes((_ADVERTISEMENT, 0, 0, 0, _OVERRIDE, 0, 0, 0)) + target + _OF_TARGET + hardware
     with _discovery(device) as sock:
@@ -107,7 +107,7 @@ def _is_advertised(device: str, hardware: bytes, address: str) -> bool:
 
 @contextlib.contextmanager
 def _discovery(device: str) -> Iterator[socket.socket]:
-    """A socket for neighbour discovery; the kernel fills in the checksums."""
+    """Yield a socket for neighbor discovery. The kernel fills in the checksums."""
     with socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6) as sock:
         sock.setblocking(False)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, device.encode())
@@ -123,7 +123,7 @@ def _request(hardware: bytes, sender: str, target: str) -> bytes:
 
 @contextlib.contextmanager
 def _on(device: str) -> Iterator[tuple[socket.socket, bytes]]:
-    """A socket for ARP, and the device's hardware address."""
+    """Yield an ARP socket and the device's MAC address."""
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as sock:
         sock.setblocking(False)
         sock.bind((device, ETHER_ARP))

@@ -1,6 +1,6 @@
-"""The client's side of gRPC by its own library, and the only importer of grpc.
+"""A gRPC client built on grpcio. This is the only module that imports grpc.
 
-`argosy.wire.grpc_network.GrpcNetwork.dial` is the caller; it loads this module when a process first dials.
+`argosy.wire.grpc_network.GrpcNetwork.dial` imports it when a process first dials.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import os
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
-# No process of ours forks without an exec at once; gRPC's fork handlers would only stop its threads on each.
+# Our processes exec right after a fork, so gRPC's fork handlers would only stall its threads each time.
 os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 
 import grpc
@@ -26,8 +26,8 @@ _CHANNEL_OPTIONS: list[tuple[str, int | str]] = [
     ("grpc.max_receive_message_length", MAX_MESSAGE_BYTES),
     ("grpc.max_send_message_length", MAX_MESSAGE_BYTES),
     ("grpc.initial_reconnect_backoff_ms", 100),
-    # Not a backoff, for all its name: how long an attempt may take, until the server's first frame. Short enough
-    # that one whose packets were lost in a partition is given up soon after that has healed.
+    # Despite its name, this is the timeout of a connection attempt, up to the server's first frame. It is short so
+    # that an attempt lost in a partition is abandoned soon after the partition heals.
     ("grpc.min_reconnect_backoff_ms", 5_000),
     ("grpc.max_reconnect_backoff_ms", 1000),
 ]
@@ -51,15 +51,15 @@ def _translate(error: Any) -> RpcError:
 
 
 class _Sender:
-    """Sends a stream's requests while its answers are read.
+    """Sends a stream's requests while its responses are read.
 
-    grpcio takes an iterator, too; but then its task outlives a call that broke, and to who reads, a failing iterator
-    looks like a cancellation of their own.
+    grpcio also accepts an iterator, but then its task outlives a broken call, and a failing iterator looks to the
+    reader like its own cancellation.
     """
 
     def __init__(self, call: Any, requests: AsyncIterator[bytes]) -> None:
         self.failure: RpcError | None = None
-        """Why the requests ended the call."""
+        """The error with which the request iterator ended the call."""
         self._task = background.spawn(self._send(call, requests), "request stream")
 
     def stop(self) -> None:
@@ -71,18 +71,20 @@ class _Sender:
                 await call.write(request)
             await call.done_writing()
         except (grpc.aio.AioRpcError, asyncio.InvalidStateError):
-            """The call is over; who reads its answers is told why."""
+            """The call is over, and the reader of its responses gets the reason."""
         except Exception as error:
             self.failure = requests_failed(error)
             call.cancel()
 
 
 class GrpcChannel:
-    """Credentials are for good: a renewed certificate is shown by a new channel, and calls that run stay on the
-    old one."""
+    """A grpcio channel. Credentials are immutable, so a renewed certificate gets a new underlying channel.
+
+    Running calls stay on the old one.
+    """
 
     def __init__(self, make: Callable[[], Any], files: tuple[str, ...] = ()) -> None:
-        """`make` may raise OSError."""
+        """`make` creates the underlying channel and may raise OSError. `files` are watched for renewal."""
         self._make = make
         self._files = files
         self._stamps = stamps(*files)
@@ -94,14 +96,14 @@ class GrpcChannel:
     def _renew(self) -> None:
         if not self._files or self._closed:
             return
-        with contextlib.suppress(OSError):  # of a cluster that is gone
+        with contextlib.suppress(OSError):  # The cluster and its files may be gone.
             if (found := stamps(*self._files)) != self._stamps:
                 channel = self._make()
                 self._older.append(self._channel)
                 self._channel, self._stamps, self._unary = channel, found, {}
 
     def _why_cancelled(self, failure: RpcError | None = None) -> RpcError | None:
-        """Of a call that who awaits it did not cancel, so that to them it failed: by its requests, or by `close`."""
+        """Return the error for a call cancelled by its request iterator or by `close`, or None if by its caller."""
         task = asyncio.current_task()
         if task is not None and task.cancelling():
             return None
@@ -160,13 +162,13 @@ class GrpcChannel:
 
 
 def dial(address: str, tls: Tls | None) -> Channel:
-    """Connects lazily, on the first call."""
+    """Return a channel that connects on its first call."""
     options = list(_CHANNEL_OPTIONS)
     if address.startswith("unix:"):
         options.append(("grpc.default_authority", "localhost"))
     elif is_loopback(address.rpartition(":")[0].strip("[]")):
-        options.append(("grpc.enable_http_proxy", 0))  # as in Go: a proxy's loopback is another one
-    if tls is not None or not address.startswith("unix:"):  # containerd ends the calls of who pings so often
+        options.append(("grpc.enable_http_proxy", 0))  # As in Go: a proxy's loopback is not ours.
+    if tls is not None or not address.startswith("unix:"):  # containerd drops clients that ping this often.
         options += _KEEPALIVE
     if tls is None:
         return GrpcChannel(lambda: grpc.aio.insecure_channel(address, options=options))

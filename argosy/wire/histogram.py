@@ -1,7 +1,7 @@
-"""How often something took how long, kept as it happens, for whoever asks later (argosy.daemon.exposition).
+"""A cheap histogram for metrics, which argosy.daemon.exposition renders.
 
-An observation costs a search among a few bounds and two additions, so that everybody may keep one. It is here because
-calls are timed where the wire is (argosy.daemon.api_calls).
+An observation costs one binary search and two additions, so any code can afford one. It lives in this package because
+calls are timed at the transport (argosy.daemon.api_calls).
 """
 
 from __future__ import annotations
@@ -15,18 +15,17 @@ from typing import Final
 from argosy.host import Clock
 
 DEFAULT_BOUNDS: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
-"""Prometheus' own for seconds."""
+"""Prometheus' default buckets, in seconds."""
 
 
 class Histogram:
-    """Bounded by the sets of labels that are observed."""
+    """A histogram with one row for each set of label values, so callers must keep those sets bounded."""
 
     def __init__(self, bounds: Sequence[float] = DEFAULT_BOUNDS, labels: Sequence[str] = ()) -> None:
         self.bounds = tuple(bounds)
         self.labels = tuple(labels)
         self._rows: dict[tuple[str, ...], list[float]] = {}
-        """By the labels' values: how many were up to each bound and above the one before, how many above all, and the
-        sum of all."""
+        """By label values: each bucket's own count, then the count above the last bound, then the sum."""
 
     def observe(self, value: float, *labels: str) -> None:
         row = self._rows.get(labels)
@@ -45,12 +44,12 @@ class Histogram:
             self.observe(clock.monotonic() - begun_s, *labels)
 
     def rows(self) -> Iterator[tuple[tuple[str, ...], list[int], float]]:
-        """(the labels' values, how many were up to each bound and in all, their sum)."""
-        for labels, row in list(self._rows.items()):  # another thread may observe
+        """Yield each row's label values, its cumulative bucket counts ending with the total, and its sum."""
+        for labels, row in list(self._rows.items()):  # Copy, because another thread may add a row.
             yield labels, [int(count) for count in accumulate(row[:-1])], row[-1]
 
     def counts(self) -> Mapping[tuple[str, ...], int]:
-        """How many observations there were, by the labels' values."""
+        """Return the number of observations for each set of label values."""
         return {labels: counts[-1] for labels, counts, _ in self.rows()}
 
     def forget(self, *labels: str) -> None:

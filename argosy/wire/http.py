@@ -1,9 +1,8 @@
-"""The one HTTP client seam: probes, hooks, webhooks and adapters; with an in-memory twin.
+"""The HTTP client seam for probes, hooks, webhooks and adapters, with a real and an in-memory implementation.
 
-The real client is 100 lines of HTTP/1.1 over asyncio streams, a connection per request, and not aiohttp: every node
-agent probes, and aiohttp would cost each of them 15 MB and a third of a second to import. It asks simple things of
-servers near by; it does not compress, follow redirects or speak HTTP/2. argosy/wire/http_pool.py is the same with
-connections that are kept.
+The real client is about 100 lines of HTTP/1.1 over asyncio streams, with one connection per request. It avoids
+aiohttp, whose import would cost every kubelet 15 MB and a third of a second. It is meant for simple requests to
+nearby servers, and has no compression, redirects or HTTP/2. argosy/wire/http_pool.py adds persistent connections.
 """
 
 from __future__ import annotations
@@ -24,22 +23,22 @@ PART_BYTES = 64 << 10
 
 
 class HttpError(Exception):
-    """No answer could be had: refused, reset, timed out, or no HTTP."""
+    """A request got no response: the connection was refused, reset or timed out, or did not speak HTTP."""
 
 
 class DialError(HttpError):
-    """There was no connection: nothing was asked."""
+    """No connection could be made, so the request was not sent."""
 
 
 class NoTime(HttpError):
-    """No answer came in time."""
+    """No response arrived in time."""
 
 
 @dataclass(frozen=True)
 class Request:
     method: str
     url: str
-    """http:// or https://, with a literal or resolvable host."""
+    """An http:// or https:// URL whose host is an IP address or a resolvable name."""
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytes = b""
 
@@ -48,7 +47,7 @@ class Request:
 class Response:
     status: int
     headers: Mapping[str, str]
-    """Lower-case names; of repeated headers the last."""
+    """The headers by lower-case name. A repeated header keeps its last value."""
     body: bytes
 
 
@@ -66,20 +65,19 @@ class HttpClient(Protocol):
         server_name: str = "",
         into: Sink | None = None,
     ) -> Response:
-        """One exchange; a longer body is cut at `max_body_bytes`. Raises HttpError.
+        """Send a request and return the response, its body cut at `max_body_bytes`. Raises HttpError on failure.
 
-        `into` takes the body instead, part by part and however long it is; it raises ValueError to have no more.
-        `tls` is for https; None trusts any certificate, as probes must. `server_name` is whose certificate is
-        expected, where it is not the host of the URL.
+        With `into`, the body is streamed to that function instead, without a limit; it may raise ValueError to abort.
+        `tls` applies to https, and None trusts any certificate, as probes must. `server_name` is the name expected in
+        the certificate, if that is not the URL's host.
         """
 
 
 def verifying_context(ca: str = "") -> RenewedContext:
-    """TLS that checks who answers, by the PEM bundle `ca`, or by the machine's authorities.
+    """Return a TLS context that verifies servers against the PEM bundle `ca`, or else the system's CAs.
 
-    As Go checks, whose rules authors of webhooks know: any certificate of the bundle is trusted as it is, also one
-    that is no authority; a name must stand among the alternative names. Raises ssl.SSLError for a bundle that holds
-    no certificate.
+    It follows Go's rules, which webhook authors know: any certificate in the bundle is trusted, even if it is not a
+    CA, and the name must be a subject alternative name. Raises ssl.SSLError if the bundle has no certificate.
     """
     context = RenewedContext(ssl.PROTOCOL_TLS_CLIENT)
     context.hostname_checks_common_name = False
@@ -95,19 +93,19 @@ def verifying_context(ca: str = "") -> RenewedContext:
 
 @dataclass(frozen=True)
 class Url:
-    """What a URL names."""
+    """The parts of a parsed URL."""
 
     host: str
     port: int
     is_tls: bool
     path: str
-    """With the query."""
+    """The path, including the query string."""
     netloc: str
-    """As the Host header has it."""
+    """The value for the Host header."""
 
 
 def parse_url(url: str) -> Url:
-    """Raises ValueError for what is no http:// or https:// URL with a host."""
+    """Parse a URL. Raises ValueError unless it is an http:// or https:// URL with a host."""
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or not parts.hostname:
         raise ValueError("only http:// and https:// URLs with a host are supported")
@@ -117,7 +115,7 @@ def parse_url(url: str) -> Url:
 
 
 def trusting_context() -> RenewedContext:
-    """TLS without checking who answers: the kubelet's probes do not know the pod's authority."""
+    """Return a TLS context that does not verify the server, because probes do not know a pod's CA."""
     context = RenewedContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
@@ -125,7 +123,7 @@ def trusting_context() -> RenewedContext:
 
 
 class StreamHttp:
-    """The real client."""
+    """The real `HttpClient`, which opens one connection per request."""
 
     def __init__(self) -> None:
         self._trusting: ssl.SSLContext | None = None
@@ -172,7 +170,7 @@ class StreamHttp:
 
 
 def reason(error: BaseException) -> str:
-    """Why a connection failed, in a few words."""
+    """Describe a connection error in a few words."""
     if (
         isinstance(error, OSError)
         and error.errno is not None
@@ -199,7 +197,7 @@ def _head(request: Request, target: str, host: str) -> bytes:
 
 
 class _Body:
-    """What has come of a body: kept up to a limit, or handed on."""
+    """Receives a response body, and either buffers it up to a limit or streams it to a sink."""
 
     def __init__(self, most: int, into: Sink | None) -> None:
         self.kept = bytearray()
@@ -208,7 +206,7 @@ class _Body:
 
     @property
     def left(self) -> int:
-        """How much more is wanted."""
+        """The number of bytes that can still be accepted."""
         return PART_BYTES if self._into is not None else self._most - len(self.kept)
 
     def add(self, part: bytes) -> None:
@@ -218,7 +216,7 @@ class _Body:
             self.kept += part
 
     async def copy(self, reader: asyncio.StreamReader, size: int) -> None:
-        """So many bytes, or what is wanted of them. Raises IncompleteReadError."""
+        """Read `size` bytes, or as many as the limit allows. Raises IncompleteReadError on an early EOF."""
         while size > 0 and self.left > 0:
             part = await reader.readexactly(min(size, self.left, PART_BYTES))
             self.add(part)
@@ -265,7 +263,7 @@ Handler = Callable[[Request], Awaitable[Response]]
 
 
 class MemoryHttp:
-    """The in-memory twin: servers are handlers under `host:port`."""
+    """An in-memory `HttpClient` whose servers are handlers registered under `host:port`."""
 
     def __init__(self) -> None:
         self._handlers: dict[str, Handler] = {}

@@ -1,8 +1,8 @@
-"""An HTTP client that keeps its connections, for servers that are asked again and again: webhooks, aggregated APIs.
+"""An HTTP client with persistent connections, for often-called servers such as webhooks and aggregated APIs.
 
-`send` is the seam of argosy/wire/http.py; `open` gives an answer as it comes, for what streams. A kept connection
-that the server closed, or on which it speaks unasked, is dropped at once. A request that meets its end is sent anew
-on a fresh one, once, and only if no byte of an answer had come.
+`send` implements the seam in argosy/wire/http.py, and `open` streams a response. An idle connection is dropped as
+soon as the server closes it or sends unsolicited data. If a reused connection closes during a request, the request is
+retried once on a new one, but only if no byte of a response has arrived.
 """
 
 from __future__ import annotations
@@ -39,13 +39,13 @@ from argosy.wire.http import (
 
 IDLE_S: Final = 60.0
 OLD_S: Final = 3600.0
-"""A connection is not kept for longer, as some servers look anew at our certificate in every request."""
+"""A connection's maximum age, because some servers validate its client certificate again on every request."""
 IDLE_PER_TARGET: Final = 16
 IDLE_MAX: Final = 256
 
 
 class _Idle:
-    """A kept connection and the task that notices its end."""
+    """An idle connection and the task that detects when it closes."""
 
     def __init__(self, connection: Connection, watch: asyncio.Task[None]) -> None:
         self.connection, self.watch = connection, watch
@@ -60,7 +60,7 @@ class PooledHttp:
 
     @property
     def idle(self) -> int:
-        """How many connections are kept."""
+        """The number of idle connections in the pool."""
         return self._count
 
     async def send(
@@ -73,7 +73,7 @@ class PooledHttp:
         server_name: str = "",
         into: Sink | None = None,
     ) -> Response:
-        """As `HttpClient.send`."""
+        """Send a request as `HttpClient.send` does, reusing an idle connection if there is one."""
         try:
             async with asyncio.timeout(timeout_s):
                 return await self._send(request, tls, max_body_bytes, server_name, into)
@@ -123,9 +123,10 @@ class PooledHttp:
         *,
         head_timeout_s: float | None = HEAD_TIMEOUT_S,
     ) -> http1.Response:
-        """An answer's head; its body is read from it. `close` it when done. Raises HttpFailure.
+        """Send a request and return the response once its headers arrive. Raises HttpFailure on failure.
 
-        A body that comes in parts can be sent once only, and so goes out on a fresh connection.
+        The caller reads the body and must `close` the response. A streamed request body cannot be resent, so it
+        always uses a new connection.
         """
         head = http1.request_head(target, method, path, headers, body)
 
@@ -151,7 +152,7 @@ class PooledHttp:
         await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _take(self, target: Target) -> Connection | None:
-        """The connection that was used last, if one is still good."""
+        """Take the most recently used idle connection that is still open, or return None."""
         while kept := self._idle.get(target):
             idle = kept[-1]
             self._forget(target, idle)
@@ -177,7 +178,7 @@ class PooledHttp:
         idle.watch.add_done_callback(lambda _task: self._forget(target, idle))
 
     async def _watch(self, connection: Connection) -> None:
-        """Until there is something to read, which can only be an end or a mistake, or nobody came for it."""
+        """Close an idle connection when it times out or becomes readable, which means EOF or unsolicited data."""
         try:
             with contextlib.suppress(OSError, HttpFailure, TimeoutError):
                 async with asyncio.timeout(IDLE_S):

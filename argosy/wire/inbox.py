@@ -1,7 +1,4 @@
-"""The receiving end of a simulated call: messages that arrived and wait to be read, or are handed over at once.
-
-Part of `argosy.wire.memory`, which makes them.
-"""
+"""The receiving end of a simulated call in `argosy.wire.memory`, which queues messages or passes them on."""
 
 from __future__ import annotations
 
@@ -16,7 +13,7 @@ WINDOW_MESSAGES = 64
 
 
 class Inbox:
-    """Messages that arrived at one end of a call, then its end; bounded by its sender's window."""
+    """The queue of messages and the final status at one end of a call, bounded by the sender's window."""
 
     def __init__(self) -> None:
         self._items: deque[bytes] = deque()
@@ -27,7 +24,7 @@ class Inbox:
         self._outstanding = 0
 
     async def reserve(self) -> None:
-        """Called by the sender before each message; waits while the window is full."""
+        """Reserve room for one message, waiting while the window is full. The sender calls this first."""
         while self._outstanding >= WINDOW_MESSAGES and not self._ended:
             waiter = asyncio.get_running_loop().create_future()
             self._writers.append(waiter)
@@ -40,13 +37,13 @@ class Inbox:
             self._wake()
 
     def push_last(self, message: bytes) -> None:
-        """The only message, and the end."""
+        """Deliver the only message and end the stream."""
         self._outstanding += 1
         self.push(message)
         self.end()
 
     def end(self, error: RpcError | None = None) -> None:
-        """No more messages; only the first call counts. An error is raised after what had arrived."""
+        """End the stream; later calls are ignored. The reader gets `error` after the queued messages."""
         if not self._ended:
             self._ended = True
             self._error = error
@@ -55,7 +52,7 @@ class Inbox:
                 resolve(self._writers.popleft())
 
     async def pop(self) -> bytes | None:
-        """The next message, None at a clean end. Raises RpcError."""
+        """Return the next message, or None at a clean end. Raises the RpcError that ended the stream, if any."""
         while not self._items:
             if self._ended:
                 if self._error is not None:
@@ -74,7 +71,7 @@ class Inbox:
 
 
 class Feed(Inbox):
-    """Hands messages over instead of keeping them."""
+    """An inbox that passes messages to a callback instead of queuing them."""
 
     def __init__(self, on_message: Callable[[bytes], None], on_end: Callable[[], None]) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""Which hosts are this machine itself."""
+"""Recognizes loopback hosts."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import ipaddress
 
 
 def is_loopback(host: str) -> bool:
-    """Whether it names this machine's own loopback."""
+    """Return whether the host is `localhost` or a loopback IP address."""
     if host == "localhost":
         return True
     try:

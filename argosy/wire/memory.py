@@ -23,16 +23,16 @@ from argosy.wire.inbox import Feed, Inbox, resolve
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Channel, Code, Metadata, Methods, RpcError, Tls, requests_failed
 
 KEEPALIVE_S = 15.0
-"""A call over a cut link dies after this long: gRPC's keepalive time and timeout as argosy.wire.rpc sets them."""
+"""A call over a cut link fails after this long: the grpcio client's keepalive time plus its timeout."""
 
 Observer = Callable[[str, str, str, bytes], None]
-"""(from host, to host, method, message); an error's text stands for a status that is not OK."""
+"""Receives the source host, target host, method and message. For a failed call, the message is the error."""
 
 log = logs.get("argosy.wire.memory")
 
 
 class MemoryNetwork:
-    """A LAN of named hosts. All methods are to be called on the event loop that the calls run on."""
+    """A LAN of named hosts. Call its methods only on the event loop that the calls run on."""
 
     def __init__(
         self,
@@ -43,7 +43,7 @@ class MemoryNetwork:
         grain_s: float = 0.0,
         keepalive_s: float = KEEPALIVE_S,
     ) -> None:
-        """Messages arrive at multiples of `grain_s`, several at once, as network cards hand them over."""
+        """Arrival times are rounded up to multiples of `grain_s`, to batch messages as network cards do."""
         self.grain_s = grain_s
         self._random = rng.random
         self._latency_s = latency_s
@@ -51,7 +51,7 @@ class MemoryNetwork:
         self._keepalive_s = keepalive_s
         self._links: dict[tuple[str, str], float] = {}
         self.cuts: dict[tuple[str, str], int] = {}
-        """Links that are cut now, by (from host, to host), with the cut's number: calls die of one that lasts."""
+        """The number of each current cut, by (source, target) host. Calls fail if the same cut lasts too long."""
         self._cut_count = 0
         self._next_port = 20000
         self._next_call = 0
@@ -59,26 +59,26 @@ class MemoryNetwork:
         self.servers: dict[str, MemoryServer] = {}
         self.exchanges: dict[int, Exchange] = {}
         self.observer: Observer | None = None
-        """Told of every message that is sent: a simulator's trace."""
+        """Called for every message that is sent, to build the simulator's trace."""
 
     @cached_property
     def loop(self) -> asyncio.AbstractEventLoop:
-        """The one that this network lives on: asking asyncio each time costs a system call."""
+        """The network's event loop, cached because each lookup costs a system call."""
         return asyncio.get_running_loop()
 
     def host(self, name: str) -> MemoryHost:
-        """The Network of one host; after `crash` a new one, and the old one's channels stay dead."""
+        """Return a host's Network. After `crash` it is a new one, and the old one's channels stay dead."""
         found = self._hosts.get(name)
         if found is None:
             found = self._hosts[name] = MemoryHost(self, name)
         return found
 
     def set_latency(self, a: str, b: str, latency_s: float) -> None:
-        """One-way latency of the link between two hosts, both directions."""
+        """Set the one-way latency between two hosts, in both directions."""
         self._links[a, b] = self._links[b, a] = latency_s
 
     def delay_s(self, link: tuple[str, str]) -> float:
-        """The next message's travel time."""
+        """Return the travel time of the next message on this link."""
         delay = self._links[link] if link in self._links else self._latency_s if link[0] != link[1] else 0.0
         return delay + self._random() * self._jitter_s if self._jitter_s else delay
 
@@ -90,7 +90,7 @@ class MemoryNetwork:
             asyncio.get_running_loop().call_later(self._keepalive_s, self._expire, pair, self._cut_count)
 
     def heal(self, a: str | None = None, b: str | None = None) -> None:
-        """Mend the link between two hosts, all links of one, or all."""
+        """Restore the link between two hosts, all links of one host, or all links."""
         for pair in list(self.cuts):
             if (a is None or a in pair) and (b is None or b in pair):
                 del self.cuts[pair]
@@ -98,7 +98,7 @@ class MemoryNetwork:
             exchange.wake()
 
     def crash(self, name: str, *, silent: bool = False) -> None:
-        """The host dies: its servers vanish, its calls end. Peers see it at once, or by keepalive if `silent`."""
+        """Crash a host, ending its servers and calls. Peers notice promptly, or only by keepalive if `silent`."""
         dead = self._hosts.pop(name, None)
         if dead is not None:
             dead.dead = True
@@ -118,7 +118,7 @@ class MemoryNetwork:
         return self._next_call
 
     def watch_stall(self, exchange: Exchange) -> None:
-        """A call began over a cut link: it ends by keepalive unless the link heals."""
+        """If a new call crosses a cut link, schedule its keepalive failure in case the link does not heal."""
         pair = (exchange.client_host, exchange.server_host)
         for cut in (pair, pair[::-1]):
             number = self.cuts.get(cut)
@@ -170,9 +170,9 @@ class MemoryHost:
         on_message: Callable[[bytes], None],
         on_end: Callable[[], None],
     ) -> Exchange:
-        """Open a stream whose messages are handed over as they arrive: no task wakes for each (`MemoryServer.fed`).
+        """Open a stream that passes each message to a callback, without waking a task (`MemoryServer.fed`).
 
-        `client_done` of what it gives hangs up. Raises RpcError when this host is dead.
+        Call `client_done` on the result to close it. Raises RpcError if this host has crashed.
         """
         channel = MemoryChannel(self, self._key(address), None)
         return channel.start(method, None, None, request, Feed(on_message, on_end))
@@ -193,7 +193,7 @@ class MemoryServer:
         self.tls = tls
         self.closed = False
         self.fed: dict[str, Callable[[bytes, Exchange], None]] = {}
-        """Stream methods without a task: called with the only request, and the call to `put` messages into."""
+        """Streaming handlers that need no task. Each gets the only request and the call to `put` messages into."""
 
     @property
     def address(self) -> str:
@@ -381,7 +381,7 @@ class Exchange:
         self._timers: list[asyncio.TimerHandle] = []
         self.answered = False
         self.on_gone: Callable[[], None] | None = None
-        """Of a fed stream: its client is gone, or the connection."""
+        """For a stream in `MemoryServer.fed`: called when the client or the connection is gone."""
         self.method = ""
         network.exchanges[self.number] = self
 
@@ -393,7 +393,7 @@ class Exchange:
         timeout_s: float | None,
         request: bytes | None,
     ) -> None:
-        """Client side: begin, with the only request if there is just one. The handler starts when this arrives."""
+        """Start the call from the client, with its request if there is only one. The handler starts on arrival."""
         self.method = method
         loop = self._network.loop
         deadline = None
@@ -406,7 +406,7 @@ class Exchange:
         self._up.send(self._arrive, method, metadata, tls, deadline, request)
 
     async def send(self, message: bytes) -> None:
-        """Client side. Raises RpcError RESOURCE_EXHAUSTED on an oversized message."""
+        """Send a request message from the client. Raises RpcError RESOURCE_EXHAUSTED if it is too large."""
         _check_size(message)
         await self.requests.reserve()
         self._observe(self.client_host, self.server_host, message)
@@ -421,7 +421,7 @@ class Exchange:
         self._up.send(self.requests.end)
 
     def client_done(self) -> None:
-        """The client has its answer or gave up: the handler, if it still runs, is cancelled."""
+        """End the client's side of the call, and cancel the handler if it is still running."""
         for timer in self._timers:
             timer.cancel()
         self.responses.end()
@@ -431,14 +431,14 @@ class Exchange:
             self._up.send(self._cancel_handler)
 
     def lose(self, reason: str) -> None:
-        """The connection breaks for both ends."""
+        """Break the connection for both ends."""
         self._up.clear()
         self._down.clear()
         self.responses.end(RpcError(Code.UNAVAILABLE, reason))
         self._cancel_handler()
 
     def crash(self, name: str, delay_s: float) -> None:
-        """One end's host died: its side stops now, the other side hears of it after `delay_s`."""
+        """Stop the crashed host's side of the call now. The other side notices after `delay_s`."""
         self._up.clear()
         self._down.clear()
         if name == self.server_host:
@@ -525,7 +525,7 @@ class Exchange:
             yield message
 
     def put(self, message: bytes) -> bool:
-        """A message into a fed stream; False when that is over."""
+        """Send a message on a stream in `MemoryServer.fed`. Return False if the stream has ended."""
         if self.answered:
             return False
         self._observe(self.server_host, self.client_host, message)
@@ -534,7 +534,7 @@ class Exchange:
 
     @property
     def under_way(self) -> int:
-        """How many messages have not arrived at the client."""
+        """The number of messages in flight to the client."""
         return len(self._down)
 
     async def _respond(self, message: bytes) -> None:
@@ -544,7 +544,7 @@ class Exchange:
         self._down.send(self.responses.push, message)
 
     def set_result(self, message: bytes) -> None:
-        """Server side: the only response, and the status with it."""
+        """Send the server's only response together with an OK status."""
         _check_size(message)
         if not self.answered:
             self.answered = True
@@ -554,7 +554,7 @@ class Exchange:
         self._ended()
 
     def set_exception(self, error: RpcError) -> None:
-        """Of a call that is answered directly."""
+        """Fail a call that a `Direct` handler accepted."""
         self.finish(error)
 
     def _answered(self, message: bytes) -> None:
@@ -562,7 +562,7 @@ class Exchange:
         self._forget()
 
     def finish(self, error: RpcError | None = None) -> None:
-        """Server side: the status goes down behind the responses."""
+        """Send the server's final status, which arrives after its responses."""
         if not self.answered:
             self.answered = True
             self.requests.end()

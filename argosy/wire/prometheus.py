@@ -1,6 +1,6 @@
-"""Asks Prometheus' HTTP API. An answer that holds no numbers is an error, never a number.
+"""A client for Prometheus' HTTP API. A response without numbers is an error and is never read as a number.
 
-The metrics server makes custom metrics of it, the event-driven scaler asks it what a trigger's query gives.
+The metrics server uses it for custom metrics, and the event-driven autoscaler for its triggers' queries.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from argosy.wire.http import HttpClient, HttpError, Request, Response, Sink
 
 MAX_ANSWER_BYTES: Final = 16 << 20
 MAX_SERIES_BYTES: Final = 1 << 20
-"""Of one series."""
+"""The size limit for one series in a response."""
 SERIES_TIMEOUT_S: Final = 60.0
 _LIST: Final = re.compile(rb'^\s*\{\s*"status"\s*:\s*"success"\s*,\s*"data"\s*:\s*\[')
 _SERIES: Final = re.compile(rb'[\s,]*(\{(?:[^{}"]|"(?:[^"\\]|\\.)*")*\})')
@@ -30,20 +30,20 @@ Shape = tuple[str, frozenset[str]]
 
 
 class PrometheusError(Exception):
-    """No sensible answer; the message says what was wrong."""
+    """Prometheus returned no usable response; the message says why."""
 
 
 @dataclass(frozen=True)
 class HttpCredentials:
-    """How a server is spoken to that asks for more than a URL. `tls` is for https only."""
+    """The headers, token and TLS settings that a server requires. `tls` applies only to https."""
 
     headers: Mapping[str, str] = field(default_factory=dict)
     tls: ssl.SSLContext | None = None
     token_file: str = ""
-    """Read for each request, as tokens are exchanged while servers run."""
+    """The path of a bearer token. It is read for each request, because tokens are rotated."""
 
     def head(self) -> dict[str, str]:
-        """The headers of a request. Raises OSError."""
+        """Return the headers for a request. Raises OSError if the token file is unreadable."""
         if not self.token_file:
             return dict(self.headers)
         with open(self.token_file, encoding="ascii") as file:
@@ -62,7 +62,7 @@ class Value:
 
 
 class Prometheus:
-    """`url` is where the server is, such as http://10.77.0.9:9090/prefix."""
+    """A client for the Prometheus server at `url`, such as http://10.77.0.9:9090/prefix."""
 
     def __init__(
         self,
@@ -72,7 +72,7 @@ class Prometheus:
         server_name: str = "",
         timeout_s: float = 10.0,
     ) -> None:
-        """`server_name` is whose certificate is expected, where it is not the host of the URL."""
+        """`server_name` is the name expected in the certificate, if that is not the URL's host."""
         self._http = http
         self._access = access or HttpCredentials()
         self._server_name = server_name
@@ -80,9 +80,9 @@ class Prometheus:
         self._timeout_s = timeout_s
 
     async def series(self, selectors: Sequence[str], since_s: float, until_s: float) -> list[Shape]:
-        """What kinds of series any selector takes, each once. Raises PrometheusError.
+        """Return the distinct shapes of the series that match any selector. Raises PrometheusError on failure.
 
-        The answer is read as it comes: a large server has a hundred megabytes of series, but few kinds of them.
+        The response is streamed, because a large server has a hundred megabytes of series but few shapes.
         """
         query = urlencode([*(("match[]", item) for item in selectors), ("start", since_s), ("end", until_s)])
         shapes = Shapes()
@@ -93,11 +93,9 @@ class Prometheus:
         return list(shapes.found)
 
     async def query(self, promql: str, at_s: float, more: Mapping[str, str] | None = None) -> list[Value]:
-        """An instant query, whose answer is a vector or one number. Values may be NaN or infinite.
+        """Run an instant query whose result is a vector or a scalar. Values may be NaN or infinite.
 
-        `more` are further parameters, for servers that want them.
-
-        Raises PrometheusError.
+        `more` holds extra query parameters, for servers that need them. Raises PrometheusError on failure.
         """
         found = await self._ask(
             f"/api/v1/query?{urlencode({'query': promql, 'time': f'{at_s:.3f}', **(more or {})})}"
@@ -133,12 +131,12 @@ class Prometheus:
                 into=into,
             )
         except (HttpError, OSError) as error:
-            # The same words each time: the query has the time in it, and events and statuses count by what they say.
+            # Keep the message stable: the query contains the time, and events and statuses are deduplicated by text.
             raise PrometheusError(message_of(error).replace(path, path.partition("?")[0])) from None
 
 
 def _data(status: int, body: bytes) -> object:
-    """What a whole answer holds. Raises PrometheusError."""
+    """Return the `data` of a complete response. Raises PrometheusError if it is malformed or an error."""
     try:
         answer = orjson.loads(body)
         said, data = answer.get("status"), answer.get("data")
@@ -150,16 +148,16 @@ def _data(status: int, body: bytes) -> object:
 
 
 class Shapes:
-    """Takes the answer to a series request in parts, and keeps each name with its labels' names once."""
+    """Parses a series response incrementally, and collects each distinct metric name and set of label names."""
 
     def __init__(self) -> None:
         self.found: dict[Shape, None] = {}
         self.begun = False
-        """The list has begun; before that `rest` is all that has come."""
+        """Whether the list of series has started. Until then, `rest` holds everything received."""
         self.rest = b""
 
     def feed(self, part: bytes) -> None:
-        """Raises ValueError for what is no list of series."""
+        """Parse the next chunk of the response. Raises ValueError if it is not a list of series."""
         self.rest += part
         at = 0
         if not self.begun and (start := _LIST.search(self.rest)):

@@ -1,7 +1,7 @@
-"""TLS contexts that go on with renewed certificates while their process runs.
+"""TLS contexts that pick up renewed certificates while their process runs.
 
-Whoever renews a certificate replaces its file. The next connection is made with what is there then, whichever side it
-is on; those that there are go on as they began. So nobody has to tell a process, or to start it again.
+Renewing a certificate replaces its file. Each new connection, as client or server, uses the current files, and
+existing connections are unaffected. So no process has to be notified or restarted.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ log = logs.get("argosy.wire.renewed_tls")
 
 
 class RenewedContext(ssl.SSLContext):
-    """`ssl.SSLContext(protocol)`, with `show` for `load_cert_chain`."""
+    """An `ssl.SSLContext` that reloads its certificate. Call `show` instead of `load_cert_chain`."""
 
     _files = ("", "")
     _stamps: tuple[object, ...] = ()
 
     def show(self, certificate: str, key: str) -> None:
-        """Be who these PEM files say, from now on and when they are others. Raises OSError."""
+        """Present the certificate in these PEM files, and reload it when they change. Raises OSError if unusable."""
         self._stamps = stamps(certificate, key)
         self.load_cert_chain(certificate, key)
         self._files = (certificate, key)
@@ -34,20 +34,19 @@ class RenewedContext(ssl.SSLContext):
         server_hostname: str | bytes | None = None,
         session: ssl.SSLSession | None = None,
     ) -> ssl.SSLObject:
-        """Called by event loops for each connection."""
+        """Reload changed certificate files, then wrap the connection. Event loops call this for each one."""
         if self._files[0]:
             self._look()
         return super().wrap_bio(incoming, outgoing, server_side, server_hostname, session)
 
     def _look(self) -> None:
-        """Files that cannot be used are passed over until they are others again: a key may come before its
-        certificate."""
+        """Reload changed files. Unusable ones are skipped until they change again, as the key may arrive first."""
         try:
             found = stamps(*self._files)
             if found == self._stamps:
                 return
             self._stamps = found
-            # A context that failed to load them would have neither the old nor the new.
+            # Try a scratch context first, because a failed load would lose the old certificate too.
             ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(*self._files)
             self.load_cert_chain(*self._files)
         except OSError as error:
@@ -57,6 +56,6 @@ class RenewedContext(ssl.SSLContext):
 
 
 def stamps(*paths: str) -> tuple[object, ...]:
-    """Differ when a file was replaced or written to. Raises OSError."""
+    """Return a value that changes when a file is replaced or written. Raises OSError if one is missing."""
     found = map(os.stat, paths)
     return tuple((item.st_ino, item.st_mtime_ns, item.st_size) for item in found)

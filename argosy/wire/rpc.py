@@ -1,8 +1,8 @@
-"""The wire between Argosy's processes: gRPC with bytes in and bytes out.
+"""The RPC interface between Argosy's processes: gRPC with messages as plain bytes.
 
-Handlers take and return serialised messages, so that the transport can be exchanged without touching a service. A
-process gets a `Network` from its entry point and uses it to serve and to dial: those of a cluster
-`argosy.wire.http2.network`, users' programs `GrpcNetwork`, which dials with gRPC's own library, and the simulator
+Handlers take and return serialized messages, so the transport can be replaced without changing a service. A process
+gets a `Network` from its entry point and uses it to serve and to dial. Cluster processes use
+`argosy.wire.http2.network`, users' programs use `GrpcNetwork`, which dials with grpcio, and the simulator uses
 `argosy.wire.memory`.
 """
 
@@ -52,7 +52,7 @@ class Code(enum.IntEnum):
 
 
 class RpcError(Exception):
-    """A call that failed. Handlers raise it to answer with a status; channels raise it to callers."""
+    """A failed call. Handlers raise it to respond with a status, and channels raise it to callers."""
 
     def __init__(self, code: Code, message: str, metadata: Metadata | None = None) -> None:
         super().__init__(f"{code.name}: {message}")
@@ -61,12 +61,12 @@ class RpcError(Exception):
         self.metadata: Metadata = metadata or {}
 
     def as_in_go(self) -> str:
-        """As Go's gRPC prints it, which is what clients and people know it by."""
+        """Format the error as grpc-go does, which is the form that clients and users recognize."""
         return f"rpc error: code = {self.code.go_name} desc = {self.message}"
 
 
 def requests_failed(error: Exception) -> RpcError:
-    """What a call ends with whose request iterator raised `error`; for the handler of that."""
+    """Return the error for a call whose request iterator raised `error`. Call this in the `except` block."""
     if isinstance(error, RpcError):
         return error
     log.exception("a request iterator failed")
@@ -75,10 +75,10 @@ def requests_failed(error: Exception) -> RpcError:
 
 @dataclass(frozen=True)
 class Call:
-    """What a handler knows of its caller."""
+    """The details of an incoming call and its caller, as passed to a handler."""
 
     method: str
-    """`/package.Service/Method`."""
+    """The full method name, `/package.Service/Method`."""
     metadata: Metadata = field(default_factory=dict)
     peer: str = ""
     """The caller's address, for logs."""
@@ -93,29 +93,30 @@ Stream = Callable[[AsyncIterator[bytes], Call], AsyncIterator[bytes]]
 
 
 class Responder(Protocol):
-    """A call that is to be answered, once. Whoever settles futures can settle it, as it has their names for that."""
+    """A call that must be completed exactly once. It has a Future's method names, so it can stand in for one."""
 
     def set_result(self, message: bytes, /) -> None: ...
     def set_exception(self, error: RpcError, /) -> None: ...
 
 
 Direct = Callable[[bytes, Metadata, Responder], bool]
-"""A unary method without a task for each call: it sees to the answer, now or later, and gives True. With False it has
-done nothing, and the call is the ordinary handler's."""
+"""A unary handler that needs no task per call. It returns True if it will respond, now or later. It returns False,
+having done nothing, to leave the call to the ordinary handler.
+"""
 
 
 @dataclass(frozen=True)
 class Methods:
-    """What a server answers: full method names to handlers."""
+    """A server's handlers, keyed by full method name."""
 
     unary: Mapping[str, Unary] = field(default_factory=dict)
     stream: Mapping[str, Stream] = field(default_factory=dict)
     largest: Mapping[str, int] = field(default_factory=dict)
-    """Bytes that a client's message may have, for methods that need less than `MAX_MESSAGE_BYTES`."""
+    """The request size limits in bytes, for methods that need less than `MAX_MESSAGE_BYTES`."""
     direct: Mapping[str, Direct] = field(default_factory=dict)
-    """Faster ways for some of `unary`."""
+    """Fast paths for some of the `unary` methods."""
     long: frozenset[str] = frozenset()
-    """Those of `unary` whose answers may have megabytes: a client has few of them under way at a time."""
+    """The `unary` methods whose responses may be megabytes. A client may have only a few in flight."""
 
     def merge(self, other: Methods) -> Methods:
         return Methods(
@@ -129,7 +130,7 @@ class Methods:
 
 @dataclass(frozen=True)
 class Tls:
-    """PEM bytes of one side's identity and of the authority it trusts."""
+    """One side's certificate and key, and the CA that it trusts, all as PEM."""
 
     ca: bytes
     certificate: bytes = b""
@@ -137,16 +138,16 @@ class Tls:
     server_name: str = ""
     """Client side: the name that the server's certificate must carry, when it is not the dialled host."""
     files: tuple[str, str] | None = None
-    """Where certificate and key are from: what is there later is taken for later connections."""
+    """The paths of the certificate and key. Later connections use the files' current content."""
 
     @staticmethod
     def load(ca: str, certificate: str = "", key: str = "", server_name: str = "") -> Tls:
-        """Read PEM files; empty names stay empty. Raises OSError."""
+        """Read the PEM files, skipping empty paths. Raises OSError if one is unreadable."""
         files = (certificate, key) if certificate else None
         return Tls(_read(ca), _read(certificate), _read(key), server_name, files)
 
     def renewed(self) -> Tls:
-        """With what is in the files now. Raises OSError."""
+        """Return a copy with the certificate and key reread from their files. Raises OSError if unreadable."""
         if self.files is None:
             return self
         return replace(self, certificate=_read(self.files[0]), key=_read(self.files[1]))
@@ -165,14 +166,15 @@ class Channel(Protocol):
     async def unary(
         self, method: str, request: bytes, *, timeout_s: float | None = None, metadata: Metadata | None = None
     ) -> bytes:
-        """Raises RpcError."""
+        """Make a unary call and return its response. Raises RpcError if the call fails."""
 
     def stream(
         self, method: str, requests: bytes | AsyncIterator[bytes], *, metadata: Metadata | None = None
     ) -> AsyncIterator[bytes]:
-        """Responses as they come. Closing the iterator (`aclose`) or cancelling the reader cancels the call.
+        """Make a streaming call and yield its responses. Iterating raises RpcError if the call fails.
 
-        `requests` is one message (server streaming) or an iterator of them. Raises RpcError while iterating.
+        `requests` is one message (server streaming) or an iterator of messages. Closing the result (`aclose`) or
+        cancelling its reader cancels the call.
         """
 
     async def close(self) -> None: ...
@@ -181,27 +183,27 @@ class Channel(Protocol):
 class Server(Protocol):
     @property
     def address(self) -> str:
-        """`host:port` as bound (port 0 resolved)."""
+        """The bound `host:port`, with port 0 resolved to the actual port."""
 
     async def stop(self, grace_s: float) -> None:
         """Refuse new calls, let running ones end for `grace_s`, then cancel them."""
 
 
 class Network(Protocol):
-    """How a process reaches others and is reached."""
+    """The interface through which a process serves and dials gRPC."""
 
     async def serve(self, address: str, methods: Methods, tls: Tls | None = None) -> Server:
-        """Listen on `host:port` or `unix:PATH`; with a `tls.ca`, clients must show a certificate of it.
+        """Listen on `host:port` or `unix:PATH`. With `tls.ca`, clients need a certificate from that CA.
 
-        Raises OSError when the address cannot be bound.
+        Raises OSError if the address cannot be bound.
         """
 
     def dial(self, address: str, tls: Tls | None = None) -> Channel:
-        """Connects lazily, on the first call."""
+        """Return a channel that connects on its first call."""
 
 
 def count_within(sizes: Iterable[int], limit_bytes: int) -> int:
-    """How many things of these sizes have `limit_bytes` together, from the first on; at least one."""
+    """Return how many leading items fit in `limit_bytes`. The first item always counts."""
     count = total = 0
     for count, size in enumerate(sizes, 1):
         total += size
@@ -211,7 +213,7 @@ def count_within(sizes: Iterable[int], limit_bytes: int) -> int:
 
 
 async def wait_ready(channel: Channel, method: str, request: bytes, *, timeout_s: float) -> bytes:
-    """Call until it answers; for start-up order. Raises the last RpcError after `timeout_s`."""
+    """Retry a call until it succeeds, to wait for a server's start. Raises the last RpcError after `timeout_s`."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + timeout_s
     while True:
@@ -223,5 +225,5 @@ async def wait_ready(channel: Channel, method: str, request: bytes, *, timeout_s
             await asyncio.sleep(0.02)
 
 
-# 0.3.0 defined this class here.
+# Release 0.3.0 defined this class here, so it must stay importable.
 lazy_names.install(__name__, {"GrpcNetwork": "argosy.wire.grpc_network"})

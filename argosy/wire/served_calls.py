@@ -1,7 +1,7 @@
-"""Counts the calls that a server answers, for its metrics, as gRPC's own middleware does for servers in Go.
+"""Counts a gRPC server's calls for its metrics, as gRPC's middleware does for Go servers.
 
-It is in the way of every call, so it does nothing but add, in less than half a microsecond. What the sums are called
-is for whoever shows them.
+It runs on every call, so it only increments counters, in under half a microsecond. The code that exposes the counters
+chooses their metric names.
 """
 
 from __future__ import annotations
@@ -21,32 +21,32 @@ _QUICK_S: Final = BOUNDS_S[0]
 
 
 class ServedMethod:
-    """What was asked of one method."""
+    """The call counters of one method."""
 
     __slots__ = ("_codes", "_slow", "quick", "received", "received_bytes", "sent", "sent_bytes", "started", "sum_s")
 
     def __init__(self) -> None:
         self.started = 0
         self.received = self.sent = 0
-        """Messages of streams; a unary call has one each way."""
+        """The numbers of stream messages. Unary calls, with one each way, are not counted here."""
         self.received_bytes = self.sent_bytes = 0
         self.sum_s = 0.0
-        """Of all calls that ended."""
+        """The total duration of all finished calls."""
         self.quick = 0
-        """Good calls that took no longer than the first bound: nearly all."""
+        """The number of successful calls in the first latency bucket, which is nearly all of them."""
         self._slow = [0] * (len(BOUNDS_S) + 1)
-        """The others, up to each bound and above the one before, and above all."""
+        """The number of other calls in each latency bucket. The last bucket is unbounded."""
         self._codes: dict[Code, int] = {}
-        """How those ended."""
+        """The status codes of the calls in `_slow`."""
 
     def ended(self, code: Code, took_s: float, calls: int = 1) -> None:
-        """Several calls may have been answered together."""
+        """Record calls that finished together with the same status and duration."""
         self._codes[code] = self._codes.get(code, 0) + calls
         self._slow[bisect_left(BOUNDS_S, took_s)] += calls
         self.sum_s += calls * took_s
 
     def answered(self, took_s: float, size: int) -> None:
-        """A good call, alone."""
+        """Record one successful call and the size of its response."""
         if took_s <= _QUICK_S:
             self.quick += 1
             self.sum_s += took_s
@@ -55,16 +55,16 @@ class ServedMethod:
         self.sent_bytes += size
 
     def handled(self, code: Code) -> int:
-        """Calls that ended so."""
+        """Return the number of calls that finished with this status code."""
         return self._codes.get(code, 0) + (self.quick if code is Code.OK else 0)
 
     def up_to_bounds(self) -> list[int]:
-        """How many calls took up to each of `BOUNDS_S`, and how many there were."""
+        """Return the cumulative call count for each of `BOUNDS_S`, followed by the total."""
         return [self.quick + count for count in accumulate(self._slow)]
 
 
 class ServedCalls:
-    """Of one server, by the full names of its methods."""
+    """The call counters of one server, keyed by full method name."""
 
     def __init__(self, clock: Clock) -> None:
         self.unary: dict[str, ServedMethod] = {}
@@ -72,7 +72,7 @@ class ServedCalls:
         self._now = clock.monotonic
 
     def counted(self, methods: Methods, themselves: Collection[str] = ()) -> Methods:
-        """The same, counted from now on. Those of `methods.direct` that are named `themselves` see to it."""
+        """Wrap the handlers to count their calls. Direct handlers named in `themselves` do their own counting."""
         unary = self.unary = {name: ServedMethod() for name in methods.unary}
         stream = self.stream = {name: ServedMethod() for name in methods.stream}
         return Methods(
@@ -104,7 +104,7 @@ def _unary(handler: Unary, method: ServedMethod, now: Callable[[], float]) -> Un
 
 
 def _direct(handler: Direct, method: ServedMethod, now: Callable[[], float]) -> Direct:
-    """The class is made for each method, so that its objects, one a call, have less to remember."""
+    """Wrap a direct handler. Each method gets its own class, so that the per-call objects hold less state."""
 
     class Counted:
         __slots__ = ("_answer", "_begun_s")
@@ -155,7 +155,7 @@ def _stream(handler: Stream, method: ServedMethod, now: Callable[[], float]) -> 
 
 
 class _Received:
-    """A client's messages, counted when the handler takes them."""
+    """An iterator over a client's messages that counts them as the handler reads them."""
 
     __slots__ = ("_method", "_requests")
 
@@ -174,7 +174,7 @@ class _Received:
 
 
 def _code(error: BaseException, call: Call, took_s: float) -> Code:
-    """What the client is told, or was not there to hear."""
+    """Return the status code that the client gets for this exception, or would get if it were still there."""
     if isinstance(error, RpcError):
         return error.code
     if isinstance(error, asyncio.CancelledError | GeneratorExit):

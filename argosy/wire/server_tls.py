@@ -1,7 +1,7 @@
-"""The server's side of TLS for what HTTP clients ask: who speaks plain HTTP to it is told so.
+"""Server-side TLS for HTTP endpoints, which explains the mistake to clients that send plain HTTP.
 
-OpenSSL knows the beginning of such a request and ends the handshake, and asyncio ends the connection without a word.
-Here the answer goes out first: that of Go's `net/http`, by which upstream's servers are known.
+OpenSSL recognizes such a request and fails the handshake, and asyncio then closes the connection silently. This
+module first sends the response of Go's `net/http`, which users know from upstream's servers.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ ANSWER: Final = (
 
 
 class _Session(ssl.SSLObject):
-    """One connection's."""
+    """One connection's TLS session, which responds to plain HTTP with an error message."""
 
     outgoing: ssl.MemoryBIO
     _has_answered = False
@@ -32,12 +32,12 @@ class _Session(ssl.SSLObject):
                 raise
             self._has_answered = True
             self.outgoing.write(ANSWER)
-            # What is to go out goes while a handshake waits for more; this one ends with what comes next.
+            # Output is flushed only while a handshake waits for input. This one fails on the next input.
             raise ssl.SSLWantReadError from error
 
 
 class ServerContext(RenewedContext):
-    """TLS 1.2 and later, with a certificate and its key as PEM files, also when they are renewed. Raises OSError."""
+    """A server context for TLS 1.2 and later that reloads its PEM files. Raises OSError if they are unusable."""
 
     sslobject_class = _Session
 
@@ -62,7 +62,7 @@ class ServerContext(RenewedContext):
 
 
 def server_context(certificate: str, key: str, client_ca: str) -> ssl.SSLContext:
-    """TLS that takes clients without a certificate, too, and verifies those that have one. Raises OSError."""
+    """Return a context that verifies client certificates but does not require one. May raise OSError."""
     context = ServerContext(certificate, key)
     context.load_verify_locations(client_ca)
     context.verify_mode = ssl.CERT_OPTIONAL

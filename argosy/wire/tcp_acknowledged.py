@@ -1,7 +1,7 @@
-"""What of the bytes that were sent a client's machine has taken.
+"""Reads how many sent bytes a client's machine has acknowledged over TCP.
 
-Full buffers alone do not tell a client that reads slowly from one that does not read: the kernel takes more of ours
-only when it has got rid of a good part of what it has, which may be megabytes.
+Full buffers alone cannot distinguish a slow reader from a stalled one, because the kernel accepts more data only
+after it has drained a large part of its buffer, which may be megabytes.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ _AT: Final = 120
 
 
 def acknowledged_bytes(transport: asyncio.BaseTransport | None) -> int:
-    """Since the connection began; 0 where there is no telling."""
+    """Return the bytes acknowledged since the connection began, or 0 if that is unknown."""
     if transport is None or transport.is_closing():
         return 0
     found = transport.get_extra_info("socket")
     if found is None or found.family == socket.AF_UNIX:
         return 0
     try:
-        # uvloop's sockets know their number only.
+        # uvloop's socket objects provide little more than their file descriptor.
         with socket.socket(fileno=os.dup(found.fileno())) as own:
             info = own.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _AT + 8)
     except OSError:

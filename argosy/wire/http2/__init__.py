@@ -1,8 +1,8 @@
-"""gRPC on asyncio: HTTP/2 with bytes in and bytes out.
+"""Argosy's own gRPC over HTTP/2 on asyncio, with messages as plain bytes. Use it through `argosy.wire.rpc`.
 
-Why not grpc.aio, which serves as well: there a call costs 215 µs of processor time around its handler, and the store
-and the API server's watches are bound by just that. For the same reason `caller` dials for who asks very often.
+grpc.aio adds 215 µs of CPU time to each served call, which would be the bottleneck of etcd and of the API server's
+watches. For the same reason, busy clients dial with `caller`.
 
-`server` listens, `connection` is one client's frames and flow control, `stream` one call, `calls` the same from the
-other end, `headers` what HPACK carries, `frames` the numbers of RFC 9113. It is used through `argosy.wire.rpc`.
+`server` listens, `connection` handles one client's frames and flow control, and `stream` handles one call.
+`client_connection` is the client's side of both. `headers` handles HPACK, and `frames` has the constants of RFC 9113.
 """

@@ -1,10 +1,10 @@
-"""Calls gRPC servers: on one connection, in the event loop itself.
+"""A gRPC client that runs on one connection, directly in the event loop.
 
-Why not gRPC's own library, which dials for users' programs: there a call costs a task, turns of other threads, and
-several times the processor time.
+Users' programs dial with grpcio instead, where each call costs a task, thread switches and several times the CPU
+time.
 
-A connection is made when a call needs one, and again when it is lost. After an attempt that failed, calls fail at
-once for a moment, as with gRPC.
+The connection is made when a call needs it, and again after it is lost. After a failed attempt, calls fail
+immediately during a short backoff, as in grpcio.
 """
 
 from __future__ import annotations
@@ -27,23 +27,23 @@ from argosy.wire.renewed_tls import RenewedContext
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, Metadata, RpcError, Tls, requests_failed
 
 CONNECT_S: Final = 5.0
-"""How long an attempt may take. Short enough that one whose packets were lost is given up soon after that is over."""
+"""The connect timeout. It is short so that an attempt lost in a partition ends soon after that heals."""
 PAUSE_S: Final = 0.1
 MAX_PAUSE_S: Final = 1.0
 _MAX_HEADS: Final = 64
 
 
 class Caller(ConnectionOwner):
-    """An `argosy.wire.rpc.Channel`."""
+    """An `argosy.wire.rpc.Channel` on Argosy's own HTTP/2 stack."""
 
     def __init__(self, address: str, tls: Tls | None) -> None:
-        """`host:port` or `unix:PATH`. Raises ssl.SSLError."""
+        """`address` is `host:port` or `unix:PATH`. Raises ssl.SSLError if the TLS credentials are unusable."""
         super().__init__()
         self._address = address
         self._context = client_context(tls) if tls is not None else None
         name = "localhost" if address.startswith("unix:") else address
         self._authority = (tls.server_name if tls is not None else "") or name
-        # Such are containerd and KMS plug-ins, whose end the kernel tells.
+        # These are containerd and KMS plugins. The kernel reports their exit, so pings are hardly needed.
         self._pings = Pings(are_rare=address.startswith("unix:") and tls is None)
         self._connection: ClientConnection | None = None
         self._attempt: asyncio.Task[None] | None = None
@@ -56,7 +56,7 @@ class Caller(ConnectionOwner):
     async def unary(
         self, method: str, request: bytes, *, timeout_s: float | None = None, metadata: Metadata | None = None
     ) -> bytes:
-        """Raises RpcError."""
+        """Make a unary call and return its response. Raises RpcError if the call fails."""
         if len(request) > MAX_MESSAGE_BYTES:
             text = f"Sent message larger than max ({len(request)} vs. {MAX_MESSAGE_BYTES})"
             raise RpcError(Code.RESOURCE_EXHAUSTED, text)
@@ -79,7 +79,7 @@ class Caller(ConnectionOwner):
     async def stream(
         self, method: str, requests: bytes | AsyncIterator[bytes], *, metadata: Metadata | None = None
     ) -> AsyncIterator[bytes]:
-        """Raises RpcError."""
+        """Make a streaming call and yield its responses. Raises RpcError if the call fails."""
         connection = await self._usable()
         call, sender = connection.begin(), None
         head = self._head(method, None, metadata)
@@ -132,7 +132,7 @@ class Caller(ConnectionOwner):
         return found
 
     async def _within(self, timeout_s: float | None) -> ClientConnection:
-        """As `_usable`. Raises RpcError, when it takes too long, too."""
+        """Return `_usable()` within the timeout. Raises RpcError if that fails or takes too long."""
         try:
             async with asyncio.timeout(timeout_s):
                 return await self._usable()
@@ -140,7 +140,7 @@ class Caller(ConnectionOwner):
             raise RpcError(Code.DEADLINE_EXCEEDED, "Deadline Exceeded") from None
 
     async def _usable(self) -> ClientConnection:
-        """A connection that takes one more call now. Raises RpcError."""
+        """Return a connection with room for another call. Raises RpcError if closed or unable to connect."""
         while True:
             connection = self._connection
             if self.stopping:
@@ -153,7 +153,7 @@ class Caller(ConnectionOwner):
                 return connection
 
     async def _connected(self) -> None:
-        """Whoever comes meanwhile waits for the same attempt. Raises RpcError."""
+        """Connect, sharing one attempt among concurrent callers. Raises RpcError on failure or during backoff."""
         loop = asyncio.get_running_loop()
         if self._attempt is None:
             if self._failure and loop.time() < self._pause_ends_s:
@@ -179,7 +179,7 @@ class Caller(ConnectionOwner):
             self._attempt = None
 
     async def _dial(self, loop: asyncio.AbstractEventLoop) -> ClientConnection:
-        """Raises OSError, ssl.SSLError among them."""
+        """Open a connection. Raises OSError, including ssl.SSLError, on failure."""
         name = self._authority if self._context is not None else None
         if self._address.startswith("unix:"):
             path = self._address.removeprefix("unix:")
@@ -199,8 +199,11 @@ class Caller(ConnectionOwner):
 
 
 def _keep_alive(transport: asyncio.BaseTransport) -> None:
-    """A watch only listens. Where its server's address has moved to another machine, the kernel's probe is what that
-    one resets. Whether a silent server is dead, HTTP/2's pings decide long before the probes are used up."""
+    """Enable TCP keepalive, so that a watch notices when its server's address moves to another machine.
+
+    A watch sends nothing, so it is the keepalive probe that draws a reset from the new machine. HTTP/2 pings detect a
+    silent server long before the probes run out.
+    """
     sock = transport.get_extra_info("socket")
     if sock is not None:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -224,10 +227,10 @@ def _expire(call: ClientCall, connection: ClientConnection, since_s: float) -> N
 
 
 def client_context(tls: Tls) -> ssl.SSLContext:
-    """Raises ssl.SSLError."""
+    """Build a client's TLS context. Raises ssl.SSLError if the credentials are unusable."""
     context = RenewedContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
-    # Whom we are told to trust we trust, though another may have signed them, as gRPC does.
+    # As in grpcio, trust a configured CA even if it is an intermediate.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if tls.ca:
         context.load_verify_locations(cadata=tls.ca.decode())

@@ -1,6 +1,6 @@
-"""The client's side of gRPC: a call's messages and its end, and the connection that calls share.
+"""The client side of gRPC: one call's messages and status, and the connection that calls share.
 
-`caller` is who makes them.
+`caller` creates both.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ if TYPE_CHECKING:
     from argosy.wire.http2.connection_owner import ConnectionOwner
 
 WINDOW_BYTES: Final = 4 << 20
-"""What a server may send of an answer before somebody takes it."""
+"""How much of a response the server may send before the caller reads it."""
 CALLS_AT_ONCE: Final = 16
-"""So many leave together at most. With fewer, the system calls cost more than the server's head start brings."""
+"""The most calls batched into one write. Smaller batches cost more in system calls than they save in latency."""
 MAX_STREAM_ID: Final = (1 << 31) - 1
 DOUBT_S: Final = 1.0
-"""A server that let a call's time pass in silence has so long for a sign of life."""
+"""How long a server has to respond to a ping after it was silent for a call's whole timeout."""
 RARE_PINGS_S: Final = 305.0
 _PREFIX_BYTES: Final = 5
 _RESETS: Final = {
@@ -34,7 +34,7 @@ _RESETS: Final = {
     frames.CANCEL: Code.CANCELLED,
     frames.ENHANCE_YOUR_CALM: Code.RESOURCE_EXHAUSTED,
 }
-"""As gRPC's specification reads them (`PROTOCOL-HTTP2.md`, Errors); all others are INTERNAL."""
+"""The status for each RST_STREAM code (gRPC's `PROTOCOL-HTTP2.md`, Errors). All others are INTERNAL."""
 _HTTP: Final = {
     b"400": Code.INTERNAL,
     b"401": Code.UNAUTHENTICATED,
@@ -48,7 +48,7 @@ _HTTP: Final = {
 
 
 class ClientCall(Exchange):
-    """One call: its messages out, its answers in, and how it ended."""
+    """One outgoing call, with its requests, its responses and its final status."""
 
     _connection: ClientConnection
 
@@ -58,14 +58,14 @@ class ClientCall(Exchange):
         super().__init__(connection, stream_id)
         self._messages: deque[bytes] = deque()
         self._held_bytes = 0
-        """Of messages that nobody has taken yet."""
+        """The size of the received messages that the caller has not read yet."""
         self._partial = bytearray()
         self._is_over = False
         self._error: RpcError | None = None
         self._changed: asyncio.Future[None] | None = None
 
     async def next(self) -> bytes | None:
-        """The next message of the answer; None after the last. Raises RpcError."""
+        """Return the next response message, or None after the last. Raises RpcError if the call failed."""
         while not self._messages:
             if self._is_over:
                 if self._error is not None:
@@ -78,10 +78,10 @@ class ClientCall(Exchange):
         self.credit()
         return message
 
-    # What goes out
+    # Sending
 
     def ask(self, head: bytes, message: bytes) -> None:
-        """The head and the only message, in one write where the windows allow."""
+        """Send the headers and the only request message, in one write if flow control allows."""
         connection, size = self._connection, len(message) + _PREFIX_BYTES
         if size > connection.max_frame_bytes or size > connection.window or size > self.window:
             self.open(head)
@@ -110,14 +110,14 @@ class ClientCall(Exchange):
             self.queue(b"\0" + len(message).to_bytes(4, "big") + message)
 
     def hush(self) -> None:
-        """No more messages follow."""
+        """Half-close the stream, because no more requests follow."""
         self.end(frames.frame(frames.DATA, frames.END_STREAM, self.id))
 
     def finish(self) -> None:
-        """The last message has left."""
+        """Record that the last request has been sent."""
         self._answered = True
 
-    # What arrives
+    # Receiving
 
     def receive(self, data: bytes, end: bool) -> None:
         self.receive_window -= len(data)
@@ -156,18 +156,18 @@ class ClientCall(Exchange):
             self._notify()
 
     def credit(self) -> None:
-        """Of a message that is on its way all is taken, of whole ones as many as fit until somebody wants them."""
+        """Extend the receive window. Only complete unread messages count against it, so a large one can finish."""
         size = WINDOW_BYTES - self._held_bytes - self.receive_window
         if self.receive_window < frames.DEFAULT_WINDOW_BYTES // 2 and size > 0 and not self._ended:
             self.receive_window += size
             self._connection.write(frames.window_update(self.id, size))
 
     def hear(self, part: AnswerPart, end: bool) -> None:
-        """A header block: the answer's head, or its trailers, which may be all there is."""
+        """Handle a header block: the response's headers, its trailers, or a trailers-only response."""
         self._ended = end
         if not end and part.status in (b"200", b""):
             return
-        if part.code is None:  # a proxy's page may follow, which is no message
+        if part.code is None:  # A proxy's error page may follow, which is not a gRPC message.
             self.fail(_HTTP.get(part.status, Code.UNKNOWN), f"no gRPC answer, but HTTP {part.status.decode()}")
         elif part.code:
             self.conclude(RpcError(Code(part.code), part.message, part.metadata))
@@ -177,7 +177,7 @@ class ClientCall(Exchange):
             self.conclude(None)
 
     def reset(self, code: int) -> None:
-        """The server ended it."""
+        """Fail the call because the server sent RST_STREAM."""
         self._answered = self._ended = True
         self.fail(_RESETS.get(code, Code.INTERNAL), f"the server reset the call with code {code}")
 
@@ -193,7 +193,7 @@ class ClientCall(Exchange):
         self.conclude(RpcError(code, text))
 
     def conclude(self, error: RpcError | None) -> None:
-        """The call is over, for the server too."""
+        """End the call, and reset the stream if it is still open."""
         if self._is_over:
             return
         self._is_over = True
@@ -213,14 +213,16 @@ class ClientCall(Exchange):
 
 @dataclass
 class Pings:
-    """What the connections to one server know of it."""
+    """The ping policy that all connections to one server share."""
 
     are_rare: bool
-    """It takes one every `RARE_PINGS_S`, as gRPC's servers by default; the fourth in a silence ends all calls."""
+    """Whether to ping only every `RARE_PINGS_S`, which is all that gRPC servers allow by default. At the fourth ping
+    in one silence they end all calls.
+    """
 
 
 class ClientConnection(Connection):
-    """The same frames and windows as a server's connection, from the other end."""
+    """A client's connection, which reuses the framing and flow control of the server's `Connection`."""
 
     def __init__(self, service: ConnectionOwner, pings: Pings) -> None:
         super().__init__(service)
@@ -244,25 +246,24 @@ class ClientConnection(Connection):
 
     @property
     def is_full(self) -> bool:
-        """The server has as many calls of ours under way as it wants."""
+        """Whether the server's limit on concurrent streams is reached."""
         return len(self._streams) >= self._most_streams
 
     async def room(self) -> None:
-        """Until a call has ended, or the connection."""
+        """Wait until a call or the connection ends."""
         place: asyncio.Future[None] = self.loop.create_future()
         self._waiting_calls.append(place)
         await place
 
     def begin(self) -> ClientCall:
-        """A new call, of which nothing is said yet."""
+        """Allocate a stream for a new call, without sending anything yet."""
         self._last_stream_id += 2 if self._last_stream_id else 1
         call = ClientCall(self, self._last_stream_id)
         self._streams[call.id] = call
         return call
 
     def asked(self) -> None:
-        """A call was written. Were all of a long round sent at its end, the server would rest while we work, and we
-        while it does."""
+        """Flush once enough calls are buffered, so that the server can work while this client writes more."""
         if len(self._out) >= CALLS_AT_ONCE:
             self._flush()
 
@@ -281,7 +282,7 @@ class ClientConnection(Connection):
                 count -= 1
 
     def check_alive(self) -> None:
-        """Servers in Go end the connection of a client that asks for signs of life while it has no call."""
+        """Check liveness only while there are calls, because Go servers disconnect idle clients that ping."""
         if self._streams:
             super().check_alive()
 
@@ -290,7 +291,7 @@ class ClientConnection(Connection):
         return RARE_PINGS_S if self._pings.are_rare else super().silent_s
 
     def doubt(self, since_s: float) -> None:
-        """A call got no answer in its time. Where nothing at all came since it began, the server may be cut off."""
+        """Handle a timed-out call. If nothing arrived since `since_s`, ping, and abort if the silence lasts."""
         if self._heard_s > since_s or self._doubted or self._closing:
             return
         self._doubted = True
@@ -302,7 +303,7 @@ class ClientConnection(Connection):
         if self._heard_s < since_s:
             self.abort()
 
-    # Frames in
+    # Incoming frames
 
     def _head(self, stream_id: int, flags: int, block: bytes) -> None:
         try:

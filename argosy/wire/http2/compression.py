@@ -1,4 +1,4 @@
-"""Messages that a client has packed with gzip: unpacked, but to no more than a message may have."""
+"""Decompresses gzipped request messages, within the message size limit."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _GZIP: Final = 16 + zlib.MAX_WBITS
 
 
 def unpack(data: bytes, most_bytes: int) -> bytes:
-    """Raises RpcError."""
+    """Decompress a message. Raises RpcError if it is invalid, truncated or larger than `most_bytes`."""
     unpacker = zlib.decompressobj(_GZIP)
     try:
         content = unpacker.decompress(data, most_bytes + 1)

@@ -1,13 +1,14 @@
-"""One client's connection: its frames, its settings, flow control both ways, and its calls.
+"""One client's HTTP/2 connection: its frames, its settings, flow control in both directions, and its streams.
 
-asyncio gives it bytes, and its owner (`connection_owner`) makes an `Exchange` of each head: gRPC's server a call, the
-API server's REST port a request. `client_connection` is the other end, on the same frames and windows.
+asyncio feeds it bytes, and its owner (`connection_owner`) creates an `Exchange` for each new stream: a call for a
+gRPC server, or a request for the API server's REST port. `client_connection` reuses it for the client side.
 
-Everything a client can make grow is bounded: calls that run or are still ending, header blocks, unsent answers. A
-client that breaks the protocol gets GOAWAY and loses its connection; nothing it sends touches another connection.
-Handlers are counted apart from streams, because a client can reset calls faster than they end (CVE-2023-44487).
+Everything that a client can grow is bounded: running and finishing calls, header blocks and unsent responses. A
+client that violates the protocol gets GOAWAY and is disconnected, without affecting other connections. Handlers are
+counted separately from streams, because a client can reset calls faster than they finish (CVE-2023-44487).
 
-Frames are gathered and written once in a round of the event loop: a write is a system call, and with TLS a record.
+Frames are buffered and written once per event loop iteration, because each write costs a system call and a TLS
+record.
 """
 
 from __future__ import annotations
@@ -28,21 +29,21 @@ if TYPE_CHECKING:
     from argosy.wire.http2.connection_owner import ConnectionOwner
 
 MAX_LONG: Final = 8
-"""Calls whose first message is longer than a stream's first window that a client has under way; more wait."""
+"""How many of a client's calls may be sending a first message larger than the initial window. Others wait."""
 MAX_LONG_ANSWERS: Final = 4
-"""Calls that a client has under way of methods with long answers (`Methods.long`); more wait until it has read."""
+"""How many calls of `Methods.long` a client may have in flight. Others wait until it has read a response."""
 MAX_FRAME_BYTES: Final = 128 << 10
 CONNECTION_WINDOW_BYTES: Final = 16 << 20
 MAX_UNSENT_BYTES: Final = 64 << 20
-"""With more answers than that not taken by the client, its new calls are refused."""
+"""A client's new calls are refused while it has more unread response data than this."""
 WRITE_BUFFER_BYTES: Final = 1 << 20
 MAX_CONTROL_FRAMES: Final = 10_000
-"""Answers to PING and SETTINGS that may be written while the client reads nothing."""
+"""The most PING and SETTINGS acknowledgments that are queued while the client reads nothing."""
 PREFACE_S: Final = 10.0
 SILENT_S: Final = 10.0
-"""A client that was silent that long is asked for a sign of life,"""
+"""A client that has been silent for this long is pinged."""
 PONG_S: Final = 10.0
-"""and lost when none comes within that time."""
+"""A client that does not respond to a ping within this time is disconnected."""
 LINGER_S: Final = 1.0
 
 _PING: Final = frames.frame(frames.PING, 0, 0, b"argosy-1")
@@ -51,21 +52,21 @@ log = logs.get("argosy.wire.http2.connection")
 
 
 class Connection(asyncio.Protocol):
-    """See the module."""
+    """The server side of one HTTP/2 connection."""
 
     def __init__(self, service: ConnectionOwner) -> None:
         self.loop = asyncio.get_running_loop()
         self.peer = ""
         self.peername: Any = None
-        """The client's address, as a socket gives it."""
+        """The client's address, as `socket.getpeername` returns it."""
         self.window = frames.DEFAULT_WINDOW_BYTES
-        """What the client lets us send on all streams together."""
+        """The connection's send window, which all streams share."""
         self.initial_window = frames.DEFAULT_WINDOW_BYTES
         self.max_frame_bytes = frames.DEFAULT_FRAME_BYTES
         self.paused = False
-        """The socket takes no more for now."""
+        """Whether the transport's write buffer is full."""
         self.tasks = 0
-        """Handlers that run or are still ending."""
+        """The number of handlers that are running or still finishing."""
         self._service = service
         self._transport: asyncio.Transport | None = None
         self._certificate: bytes | None = None
@@ -73,48 +74,48 @@ class Connection(asyncio.Protocol):
         self._greeted = False
         self._heads = HeadDecoder(service.read)
         self._streams: dict[int, Exchange] = {}
-        """From their heads until they are answered, reset or lost."""
+        """The open streams, from their headers until they are finished, reset or lost."""
         self._blocked: dict[Exchange, None] = {}
-        """Those with something to send and no window for it, in the order in which they go on when there is one."""
+        """The streams that have data but no send window, in the order in which they will resume."""
         self._waiting: dict[Exchange, None] = {}
-        """Those that go on when the socket takes more (`paused`)."""
+        """The streams that resume when the connection is no longer `paused`."""
         self._long: dict[Exchange, None] = {}
-        """Those that may send a long message now: `MAX_LONG`, as each may fill memory with what it sends."""
+        """The streams that may receive a large message now. At most `MAX_LONG`, to bound memory."""
         self._long_waiting: dict[Exchange, None] = {}
-        """Those that may when one of them is done, the first first."""
+        """The streams that wait for a slot in `_long`, in arrival order."""
         self.answering = asyncio.Semaphore(MAX_LONG_ANSWERS)
         self._last_stream_id = 0
-        """The highest that the client opened. What comes late on a lower one that is gone is no breach."""
+        """The highest stream ID that the client opened. Late frames on a lower, closed one are not an error."""
         self._receive_window = CONNECTION_WINDOW_BYTES
-        """What the client may still send on all streams together."""
+        """The connection's receive window, which all streams share."""
         self._block: tuple[int, int, list[bytes]] | None = None
-        """Stream, flags and parts of a header block that CONTINUATION frames go on with."""
+        """The stream ID, flags and fragments of a header block that awaits CONTINUATION frames."""
         self.has_moved = False
-        """Some of an answer has left since `check_alive` looked."""
+        """Whether any response data was sent since the last `check_alive`."""
         self.is_taking = False
-        """The client took some of one between the last two looks."""
+        """Whether the client accepted response data between the last two checks."""
         self._acknowledged = 0
         self._taken_s = 0.0
-        """When its machine took something the last time, as far as `check_alive` saw."""
+        """When `check_alive` last saw the client's machine acknowledge data over TCP."""
         self._out: list[bytes] = []
         self._out_bytes = 0
-        """Of answers in it."""
+        """The bytes of response data in `_out`."""
         self._flushing = False
         self._reading = False
         self._control_frames = 0
         self._closing = False
         self._broken = False
-        """The client broke the protocol; what it still sends is dropped."""
+        """Whether the client violated the protocol. Its further data is discarded."""
         self._heard_s = self.loop.time()
         self._pinged_s: float | None = None
         self._probes = WindowProbes(self.loop, self.write)
 
-    # Life
+    # Lifecycle
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport  # type: ignore[assignment]  # uvloop's transports are of their own class
         if self._service.stopping:
-            # Accepted just before the end: `stop` does not know of it any more.
+            # The connection was accepted during shutdown, too late for `stop` to see it.
             self.abort()
             return
         self._service.connections[self] = None
@@ -158,7 +159,7 @@ class Connection(asyncio.Protocol):
 
     @property
     def peer_certificate(self) -> bytes:
-        """PEM of the verified client certificate; empty without TLS."""
+        """The verified client certificate as PEM, or empty without TLS."""
         if self._certificate is None:
             found: ssl.SSLObject | None = self.transport_info("ssl_object")
             der = found.getpeercert(binary_form=True) if found is not None else None
@@ -169,7 +170,7 @@ class Connection(asyncio.Protocol):
         return self._transport.get_extra_info(name) if self._transport is not None else None
 
     def go_away(self) -> None:
-        """The server stops: running calls end, new ones are for another server."""
+        """Send GOAWAY for a shutdown. Running calls may finish, and new ones must go to another server."""
         self._closing = True
         self.write(frames.goaway(self._last_stream_id, frames.NO_ERROR))
 
@@ -178,9 +179,9 @@ class Connection(asyncio.Protocol):
             stream.stop()
 
     def close(self) -> None:
-        """After what is written has left."""
+        """Close the connection after sending the buffered data."""
         self._flush()
-        # Closed a second time, a TLS transport of asyncio's forgets its socket and cannot be aborted (Python 3.11).
+        # If closed twice, asyncio's TLS transport forgets its socket and cannot be aborted (Python 3.11).
         if self._transport is not None and not self._transport.is_closing():
             self._transport.close()
 
@@ -190,16 +191,16 @@ class Connection(asyncio.Protocol):
 
     @property
     def silent_s(self) -> float:
-        """After which the other side is asked for a sign of life."""
+        """How long the peer may be silent before it is pinged."""
         return SILENT_S
 
     def check_alive(self) -> None:
-        """Called every few seconds: a client that shows no sign of life is lost."""
+        """Ping a silent peer and disconnect an unresponsive one. This is called every few seconds."""
         now = self.loop.time()
         before, self._acknowledged = self._acknowledged, acknowledged_bytes(self._transport)
         if self._acknowledged > before:
             self._taken_s = now
-        # While the transport is full, what is acknowledged is of answers.
+        # While the transport is full, the acknowledged bytes are response data.
         self.is_taking = self.has_moved or (self.paused and self._taken_s == now)
         self.has_moved = False
         for stream in list(self._streams.values()):
@@ -215,7 +216,7 @@ class Connection(asyncio.Protocol):
             self._pinged_s = now
             self.write(_PING)
 
-    # Frames in
+    # Incoming frames
 
     def data_received(self, data: bytes) -> None:
         if self._broken:
@@ -248,7 +249,7 @@ class Connection(asyncio.Protocol):
         return len(wanted)
 
     def _frames(self, data: bytes, offset: int) -> int:
-        """Handle every whole frame from `offset` on; gives where the rest begins. Raises Http2Error."""
+        """Handle each complete frame from `offset` on and return the next offset. Raises Http2Error if invalid."""
         total = len(data)
         u32 = frames.u32
         while total - offset >= frames.HEAD_BYTES:
@@ -314,7 +315,7 @@ class Connection(asyncio.Protocol):
             self._head(stream_id, first, b"".join(parts))
 
     def _head(self, stream_id: int, flags: int, block: bytes) -> None:
-        """A whole header block: a new call, or the trailers of one."""
+        """Handle a complete header block, which opens a stream or holds an open stream's trailers."""
         try:
             head = self._heads.decode(block)
         except HeadTooLong:
@@ -327,7 +328,7 @@ class Connection(asyncio.Protocol):
             return
         if stream_id <= self._last_stream_id:
             if flags & frames.END_STREAM:
-                return  # trailers of a call that was answered meanwhile
+                return  # These are the trailers of a call that has already finished.
             raise Http2Error(frames.STREAM_CLOSED, f"HEADERS on stream {stream_id}, which was closed")
         if not stream_id % 2:
             raise Http2Error(frames.PROTOCOL_ERROR, f"a client opens odd streams, not {stream_id}")
@@ -338,7 +339,7 @@ class Connection(asyncio.Protocol):
         self._open(stream_id, head, bool(flags & frames.END_STREAM))
 
     def _refuse_head(self, stream_id: int) -> NoReturn:
-        """A call whose head is too long hears it, and is the connection's last: HPACK's table is lost with it."""
+        """Reject oversized headers with 431 and fail the connection, because the HPACK table is out of sync."""
         if stream_id % 2 and stream_id > self._last_stream_id:
             self._last_stream_id = stream_id
             answer = refusal(431, "Request Header Fields Too Large")
@@ -356,7 +357,7 @@ class Connection(asyncio.Protocol):
         opened.start(ended)
 
     def _is_laden(self) -> bool:
-        """This client has as much under way as one client may."""
+        """Return whether the client has reached its limit of streams, handlers or unread response data."""
         most = self._service.most_streams
         if len(self._streams) >= most or self.tasks >= 2 * most:
             return True
@@ -390,7 +391,7 @@ class Connection(asyncio.Protocol):
             self._continuation(flags, stream_id, payload)
         elif kind == frames.PUSH_PROMISE:
             raise Http2Error(frames.PROTOCOL_ERROR, "a client cannot push")
-        # PRIORITY is advice, GOAWAY says that no calls follow, unknown kinds are to be passed over.
+        # Ignore PRIORITY (advisory), GOAWAY (no more calls follow) and unknown frame types.
 
     def _window_update(self, stream_id: int, payload: bytes) -> None:
         if len(payload) != 4:
@@ -449,15 +450,15 @@ class Connection(asyncio.Protocol):
         streams, self._streams = list(self._streams.values()), {}
         for stream in streams:
             stream.drop()
-        # Closed at once, with bytes of the client's unread, the socket would lose what was written last.
+        # Closing now, with unread client data in the socket, would discard what was last written.
         self.loop.call_later(LINGER_S, self.close)
         if self._transport is not None and self._transport.can_write_eof():
             self._transport.write_eof()
 
-    # Frames out
+    # Outgoing frames
 
     def write(self, data: bytes) -> None:
-        """Send frames, together with what else is written in this round of the loop."""
+        """Buffer frames, to be sent with all others from this event loop iteration."""
         if self._broken:
             return
         self._out.append(data)
@@ -475,15 +476,14 @@ class Connection(asyncio.Protocol):
                 self._transport.write(data)
 
     def moves(self, size: int) -> None:
-        """So much of an answer was written. Much of it is not kept until the end of the round: only the transport
-        knows when it is too much."""
+        """Count written response bytes, and flush early if there are many so that the transport can push back."""
         self.has_moved = True
         self._out_bytes += size
         if self._out_bytes >= GATHERED_BYTES:
             self._flush()
 
     def blocked(self, stream: Exchange) -> None:
-        """A stream's window, or ours, is used up: it goes on when the client opens it."""
+        """Park a stream until the client extends the stream's or the connection's send window."""
         self._blocked[stream] = None
         self._probes.hurry()
 
@@ -493,7 +493,7 @@ class Connection(asyncio.Protocol):
             stream.pump()
 
     def wait_for_room(self, stream: Exchange) -> None:
-        """Wake the stream when the socket takes more."""
+        """Wake the stream when the transport accepts data again."""
         self._waiting[stream] = None
 
     def finished(self, stream: Exchange) -> None:
@@ -505,7 +505,7 @@ class Connection(asyncio.Protocol):
             self._service.changed()
 
     def has_place(self, stream: Exchange) -> bool:
-        """Whether a call may send its long message now. If not, it hears when it may."""
+        """Try to reserve a slot for a call's large message. On False, its `credit` is called once one is free."""
         if stream in self._long:
             return True
         if len(self._long) >= MAX_LONG:
@@ -518,7 +518,7 @@ class Connection(asyncio.Protocol):
         return stream in self._long_waiting
 
     def give_place(self, stream: Exchange) -> None:
-        """A call is over, or a stream has begun: the next long message may come."""
+        """Release the slot of a call that ended or got its first message, and admit waiting calls."""
         self._long_waiting.pop(stream, None)
         self._long.pop(stream, None)
         while self._long_waiting and len(self._long) < MAX_LONG:

@@ -1,4 +1,4 @@
-"""What the connections of one port have in common: who answers them, and their end in order."""
+"""What the connections of one port or channel share: stream dispatch, liveness checks and graceful shutdown."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ CLOSE_S: Final = 1.0
 
 
 class ConnectionOwner(ABC):
-    """See the module."""
+    """The base class of a server or client that owns HTTP/2 connections."""
 
     most_streams = 1000
-    """Calls that a connection may have under way."""
+    """The limit on concurrent streams per connection."""
     slowness_s = 0.0
-    """How long a client that does not answer may have to do with what its machine has taken for it."""
+    """How long a client may ignore a ping after its machine last acknowledged data, which it may be reading."""
 
     def __init__(self) -> None:
         self.connections: dict[Connection, None] = {}
@@ -32,15 +32,15 @@ class ConnectionOwner(ABC):
 
     @abstractmethod
     def read(self, fields: Fields) -> Any:
-        """What `accept` wants to know of a head. It is kept and given again for the same bytes. Raises Http2Error."""
+        """Parse header fields for `accept`, or raise Http2Error. The result is cached for identical blocks."""
 
     @abstractmethod
     def accept(self, connection: Connection, stream_id: int, head: Any) -> Exchange | bytes:
-        """A new stream, or the header block that is the whole answer."""
+        """Return the exchange for a new stream, or a header block that is the complete response."""
 
     def watch_over(self) -> None:
-        """Look after clients that fell silent, from now on until `end`."""
-        # The next check is set first, so that it also follows one that fails.
+        """Check the connections for silent peers, now and periodically until `end`."""
+        # Schedule the next check first, so that it runs even if this one fails.
         self._checking = asyncio.get_running_loop().call_later(CHECK_S, self.watch_over)
         for connection in list(self.connections):
             connection.check_alive()
@@ -64,7 +64,7 @@ class ConnectionOwner(ABC):
         await self._until(lambda: not self.connections, CLOSE_S)
 
     def changed(self) -> None:
-        """A stream or a connection ended."""
+        """Signal that a stream or a connection has ended."""
         self._changed.set()
 
     async def _until(self, condition: Callable[[], bool], limit_s: float) -> None:

@@ -1,7 +1,7 @@
-"""One stream as its connection sees it, and its answer on the way out, as far as the client's windows allow.
+"""One HTTP/2 stream, and the flow-controlled sending of its response.
 
-`stream` makes a gRPC call of it, the API server's REST port a request. The methods that `Connection` calls are not
-coroutines and never wait.
+`stream` builds a gRPC call on it, and the API server's REST port builds a request. The methods that `Connection`
+calls are synchronous and never block.
 """
 
 from __future__ import annotations
@@ -17,14 +17,13 @@ if TYPE_CHECKING:
     from argosy.wire.http2.connection import Connection
 
 GATHERED_BYTES: Final = 64 << 10
-"""So much of answers goes to the transport at a time: its copies on the way through TLS stay in the processor's
-cache."""
+"""How much response data is passed to the transport at a time, so that TLS's copies stay in the CPU cache."""
 UNREAD_S: Final = 60.0
-"""As long as upstream gives a request; there the time does not begin anew with what the client takes."""
+"""How long a response may go unread. This is upstream's request timeout, but here any progress restarts it."""
 
 
 class Exchange(ABC):
-    """See the module."""
+    """The base class of one stream of a `Connection`."""
 
     __slots__ = (
         "_answered",
@@ -43,29 +42,29 @@ class Exchange(ABC):
     def __init__(self, connection: Connection, stream_id: int) -> None:
         self.id = stream_id
         self.window = connection.initial_window
-        """What the client lets us send; negative after it shrank its windows."""
+        """The stream's send window. It can be negative after the client shrinks its initial window."""
         self.receive_window = frames.DEFAULT_WINDOW_BYTES
         self._connection = connection
         self._ended = False
-        """The client has said all."""
+        """Whether the peer has finished sending."""
         self._answered = False
-        """Nothing more is sent."""
+        """Whether this side has finished sending."""
         self._pending: deque[memoryview] = deque()
         self._last: bytes | None = None
-        """The frame that ends the answer, once it is known."""
+        """The frame that ends the response, once it is known."""
         self._room: asyncio.Future[None] | None = None
         self._has_moved = False
         self._unread_from_s: float | None = None
 
-    # What arrives
+    # Receiving
 
     def start(self, ended: bool) -> None:
-        """The head was all there is, if `ended`."""
+        """Start the stream. `ended` means that the request has only headers."""
         if ended:
             self.receive(b"", True)
 
     def receive(self, data: bytes, end: bool) -> None:
-        """A DATA frame's content. Raises Http2Error."""
+        """Handle a DATA frame's payload. Raises Http2Error if the stream is closed or its window is exceeded."""
         if self._ended:
             raise frames.Http2Error(frames.STREAM_CLOSED, "DATA after END_STREAM")
         self.receive_window -= len(data)
@@ -77,26 +76,28 @@ class Exchange(ABC):
 
     @abstractmethod
     def take(self, data: bytes, end: bool) -> None:
-        """What the client sent, while an answer is still due."""
+        """Consume data from the client. This is called only until the response is complete."""
 
     @abstractmethod
     def credit(self) -> None:
-        """Let the client send on, unless there is much to take yet."""
+        """Extend the receive window, unless much received data is still unread."""
 
     @abstractmethod
     def drop(self) -> None:
-        """The client gave it up, or is gone."""
+        """Abandon the stream, because the client reset it or disconnected."""
 
     @abstractmethod
     def stop(self) -> None:
-        """The server stops: end the handler, and the stream with it."""
+        """End the handler and the stream, because the server is stopping."""
 
     def check_late(self, now_s: float) -> None:  # noqa: B027  # not every kind can be late
-        """Called every few seconds: what does not come must not be waited for without end."""
+        """Enforce the stream's timeouts. This is called every few seconds."""
 
     def is_unread(self, now_s: float) -> bool:
-        """Whether the client has taken nothing for a minute of what waits for it; asked by `check_late`. Where only
-        the connection is full, it is enough that something of that is taken."""
+        """Return whether pending response data has gone unread for `UNREAD_S`. `check_late` calls this.
+
+        If only the connection is full, progress on any of its streams counts.
+        """
         connection = self._connection
         waits = bool(self._pending) or (self._room is not None and not self._room.done())
         has_moved, self._has_moved = self._has_moved, False
@@ -108,7 +109,7 @@ class Exchange(ABC):
         return self._unread_from_s is not None and now_s - self._unread_from_s >= UNREAD_S
 
     def cut(self) -> None:
-        """End an answer that is not whole, so that the client sees it."""
+        """Reset the stream, so that the client can see that the response is incomplete."""
         if not self._answered:
             self._answered = self._ended = True
             self._pending.clear()
@@ -116,7 +117,7 @@ class Exchange(ABC):
             self._connection.write(frames.reset(self.id, frames.INTERNAL_ERROR))
             self._connection.finished(self)
 
-    # What goes out
+    # Sending
 
     def pending_bytes(self) -> int:
         return sum(map(len, self._pending))
@@ -126,21 +127,21 @@ class Exchange(ABC):
         self.pump()
 
     def end(self, last: bytes) -> None:
-        """After what is queued; `last` is a whole frame."""
+        """End the stream with the complete frame `last`, after the queued data."""
         if not self._answered and self._last is None:
             self._last = last
             self.pump()
 
     @property
     def room_bytes(self) -> int:
-        """So much would leave at once."""
+        """The number of bytes that could be sent right now."""
         connection = self._connection
         if self._pending or connection.paused:
             return 0
         return max(min(self.window, connection.window), 0)
 
     async def room(self) -> None:
-        """Wait until there is some, or the end of the stream."""
+        """Wait until data can be sent or the stream ends."""
         while not self._answered and not self.room_bytes:
             if self._connection.paused:
                 self._connection.wait_for_room(self)
@@ -150,7 +151,7 @@ class Exchange(ABC):
             await self._room
 
     async def sent(self) -> None:
-        """Wait until all that was queued has left, so that a slow client slows the handler."""
+        """Wait until all queued data is sent, so that a slow client slows the handler."""
         while (self._pending or self._connection.paused) and not self._answered:
             if self._connection.paused:
                 self._connection.wait_for_room(self)
@@ -158,7 +159,7 @@ class Exchange(ABC):
             await self._room
 
     def pump(self) -> None:
-        """Send what is pending as far as the windows allow; the connection calls it when they open."""
+        """Send as much pending data as the windows allow. The connection calls this when they grow."""
         connection = self._connection
         pending = self._pending
         while pending:
@@ -182,12 +183,12 @@ class Exchange(ABC):
             self.finish()
 
     def wake(self) -> None:
-        """A handler that waits to send may look again."""
+        """Wake a handler that is waiting to send."""
         if self._room is not None and not self._room.done():
             self._room.set_result(None)
 
     def finish(self) -> None:
-        """All is written: a client that still sends is told to stop."""
+        """Close the stream once the response is written, and reset it if the client is still sending."""
         self._answered = True
         if not self._ended:
             self.refuse_more()

@@ -1,4 +1,4 @@
-"""HTTP/2 frames: the numbers of RFC 9113 and the few frames that a server writes. Pure."""
+"""The constants of HTTP/2 (RFC 9113) and encoders for the few frames that Argosy writes. Pure."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def frame(kind: int, flags: int, stream_id: int, payload: bytes | memoryview = b
 
 
 def data(stream_id: int, content: memoryview, most_bytes: int) -> bytes:
-    """As many DATA frames as the client's frame size asks for; `content` is copied once."""
+    """Split `content` into DATA frames of at most `most_bytes`, copying it only once."""
     if len(content) <= most_bytes:
         return frame(DATA, 0, stream_id, content)
     rest = bytes((DATA, 0)) + stream_id.to_bytes(4, "big")
@@ -76,7 +76,7 @@ def data(stream_id: int, content: memoryview, most_bytes: int) -> bytes:
 
 
 def header_block(stream_id: int, flags: int, block: bytes, most_bytes: int) -> bytes:
-    """HEADERS, and as many CONTINUATION frames as the client's frame size asks for."""
+    """Split a header block into HEADERS and CONTINUATION frames of at most `most_bytes`."""
     if len(block) <= most_bytes:
         return frame(HEADERS, flags | END_HEADERS, stream_id, block)
     parts = [frame(HEADERS, flags, stream_id, block[:most_bytes])]
@@ -91,7 +91,7 @@ def settings(values: dict[int, int]) -> bytes:
 
 
 def parse_settings(payload: bytes) -> list[tuple[int, int]]:
-    """Raises Http2Error."""
+    """Return the (ID, value) pairs of a SETTINGS payload. Raises Http2Error if its length is invalid."""
     if len(payload) % _SETTING.size:
         raise Http2Error(FRAME_SIZE_ERROR, f"SETTINGS of {len(payload)} bytes")
     return list(_SETTING.iter_unpack(payload))
@@ -111,7 +111,7 @@ def goaway(last_stream_id: int, code: int, reason: str = "") -> bytes:
 
 
 def strip_padding(flags: int, payload: bytes) -> bytes:
-    """A payload without its padding. Raises Http2Error when the padding is longer than the payload."""
+    """Return a payload without its padding. Raises Http2Error if the padding is longer than the payload."""
     if not flags & PADDED:
         return payload
     if not payload or payload[0] >= len(payload):

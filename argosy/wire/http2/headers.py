@@ -1,8 +1,8 @@
-"""What HPACK carries: a call's head as requests have it, and the heads and trailers of answers.
+"""Decodes and encodes gRPC's request headers, response headers and trailers with HPACK.
 
-A client sends nearly the same header block for every call of one kind. A block that leaves HPACK's table as it was
-means the same when it comes again, so decoded heads are kept by their bytes until the table changes. Answers use no
-table at all: a client cannot be confused by what was not kept, and most of them are constants.
+A client sends nearly the same header block for every call of a method. A block that leaves the dynamic table
+unchanged means the same the next time, so decoded headers are cached by their bytes until the table changes.
+Responses do not use the dynamic table: they cannot get out of sync with a client, and most are constants.
 """
 
 from __future__ import annotations
@@ -37,27 +37,27 @@ _UNIMPLEMENTED: Final = 12
 _INTERNAL: Final = 13
 _UNKNOWN: Final = 2
 _UNAUTHENTICATED: Final = 16
-"""The last code that there is."""
+"""The highest gRPC status code."""
 _INDEXED, _LONG_INDEX, _WITH_INDEXING, _SIZE_UPDATE = 0x80, 0xFF, 0x40, 0x20
-"""How HPACK's representations begin (RFC 7541, 6)."""
+"""The first bytes of HPACK's field representations (RFC 7541, 6)."""
 _STATIC: Final = HeaderTable.STATIC_TABLE
 _DYNAMIC: Final = _INDEXED + len(_STATIC) + 1
 """The byte that stands for the newest entry of the dynamic table."""
 _MAX_NUMBER_BYTES: Final = 10
-"""More than any index or length that a head has room for."""
+"""More bytes than any index or length in a valid header block needs."""
 _FIELD_BYTES: Final = 32
-"""What a field counts for beside its text (RFC 9113, 6.5.2)."""
+"""The size that each field counts for in addition to its name and value (RFC 9113, 6.5.2)."""
 _POST: Final = b"\x83"
 _HTTP: Final = b"\x86"
 _HTTPS: Final = b"\x87"
-"""`:method` and `:scheme` of HPACK's static table."""
+"""The `:method` and `:scheme` entries of HPACK's static table."""
 _ACCEPTED: Final = {"grpc-accept-encoding": "identity,gzip"}
 _UNITS_S: Final = {"H": 3600.0, "M": 60.0, "S": 1.0, "m": 1e-3, "u": 1e-6, "n": 1e-9}
 _HOP: Final = frozenset((b"te", b"content-type", b"grpc-timeout", b"grpc-encoding", b"grpc-accept-encoding"))
 
 
 class HeadTooLong(Exception):
-    """More than MAX_HEADER_LIST_BYTES."""
+    """A header list is larger than MAX_HEADER_LIST_BYTES."""
 
 
 class Head(NamedTuple):
@@ -67,19 +67,19 @@ class Head(NamedTuple):
     metadata: Mapping[str, str | bytes]
     timeout_s: float | None
     refusal: bytes = b""
-    """The whole answer, as a header block, to what is no gRPC call or one that cannot be served; else empty."""
+    """The complete response, as a header block, if the request is not gRPC or cannot be served; else empty."""
     is_packed: bool = False
-    """Messages may come packed with gzip."""
+    """Whether messages may be compressed with gzip."""
 
 
 class Decoder(hpack.Decoder):
-    """The library's tables, read without its copies of what is left of a block at every field."""
+    """An HPACK decoder that uses hpack's tables but does not copy the rest of the block for every field."""
 
     changes = 0
     """Grows whenever the dynamic table may have changed, and with it the meaning of a header block."""
 
     def fields(self, data: bytes) -> list[Field]:
-        """What `decode` gives, as bytes. Raises hpack.HPACKError."""
+        """Decode a header block as `decode` does, but to bytes. Raises hpack.HPACKError if it is invalid."""
         try:
             return self._fields(data)
         except IndexError:
@@ -93,7 +93,7 @@ class Decoder(hpack.Decoder):
         while at < end:
             first = data[at]
             if _INDEXED < first < _LONG_INDEX:
-                # Nearly every field of a request is one of these: no call for them.
+                # Nearly every request field is a one-byte index, so this case avoids a function call.
                 field = _STATIC[first - _INDEXED - 1] if first < _DYNAMIC else dynamic[first - _DYNAMIC]
                 at += 1
             elif first >= _INDEXED:
@@ -127,7 +127,7 @@ class Decoder(hpack.Decoder):
         return at
 
     def _literal(self, data: bytes, at: int, bits: int) -> tuple[Field, int]:
-        """A field that is spelled out, its name perhaps by an index of `bits`; and where it ends."""
+        """Return a literal field and its end offset. Its name may be an index with a prefix of `bits`."""
         index, at = _number(data, at, bits)
         if index:
             name = self.header_table.get_by_index(index)[0]
@@ -138,7 +138,7 @@ class Decoder(hpack.Decoder):
 
 
 def _number(data: bytes, at: int, bits: int) -> tuple[int, int]:
-    """An integer with a prefix of `bits` (RFC 7541, 5.1), and where it ends."""
+    """Return an integer with a prefix of `bits` (RFC 7541, 5.1) and its end offset."""
     most = (1 << bits) - 1
     number = data[at] & most
     if number < most:
@@ -148,7 +148,7 @@ def _number(data: bytes, at: int, bits: int) -> tuple[int, int]:
 
 
 def _text(data: bytes, at: int) -> tuple[bytes, int]:
-    """A string (RFC 7541, 5.2), and where it ends."""
+    """Return a string (RFC 7541, 5.2) and its end offset."""
     is_packed = data[at] & 0x80
     size, at = _number(data, at, 7)
     end = at + size
@@ -162,13 +162,13 @@ class HeadDecoder(Generic[H]):
     """One connection's HPACK state."""
 
     def __init__(self, read: Callable[[Fields], H]) -> None:
-        """`read` makes of a head's fields what the server wants to know."""
+        """`read` converts decoded fields to the form that the connection's owner needs."""
         self._read = read
         self._decoder = Decoder(MAX_HEADER_LIST_BYTES)
         self._kept: dict[bytes, H] = {}
 
     def decode(self, block: bytes) -> H:
-        """Raises HeadTooLong, and Http2Error when the block cannot be decoded: the table is lost with either."""
+        """Decode and parse a header block. Raises HeadTooLong or Http2Error; either leaves the table unusable."""
         head = self._kept.get(block)
         if head is not None:
             return head
@@ -189,7 +189,7 @@ class HeadDecoder(Generic[H]):
 
 
 def grpc_head(fields: Fields) -> Head:
-    """Raises Http2Error."""
+    """Parse the headers of a gRPC request. Raises Http2Error if a pseudo-header is repeated."""
     timeout: bytes | None = None
     others = []
     for field in fields:
@@ -209,7 +209,7 @@ def grpc_head(fields: Fields) -> Head:
 
 @lru_cache(_MAX_UNTIMED)
 def _untimed_head(fields: tuple[Field, ...]) -> Head:
-    """Kept, as Go's clients say the time that is left anew with each call, and all else as before."""
+    """Parse the headers other than grpc-timeout. This is cached, because Go clients vary only the timeout."""
     pseudo: dict[bytes, bytes] = {}
     metadata: dict[str, str | bytes] = {}
     content_type = b""
@@ -239,12 +239,12 @@ def _untimed_head(fields: tuple[Field, ...]) -> Head:
 
 @dataclass(frozen=True)
 class AnswerPart:
-    """A header block of an answer: its head, its trailers, or both in one."""
+    """One header block of a response: its headers, its trailers, or both."""
 
     status: bytes
-    """Of HTTP; empty in trailers."""
+    """The HTTP status, or empty in trailers."""
     code: int | None
-    """Of gRPC; None in a head that a message follows."""
+    """The gRPC status code, or None in the headers that precede a message."""
     message: str
     metadata: Mapping[str, str | bytes]
 
@@ -268,7 +268,7 @@ def grpc_answer(fields: Fields) -> AnswerPart:
 def grpc_request(
     method: str, authority: str, *, secure: bool, timeout_s: float | None, metadata: Mapping[str, str | bytes]
 ) -> bytes:
-    """The header block of a call. It leaves HPACK's table alone, so that servers know it again by its bytes."""
+    """Encode a call's headers. They leave the dynamic table alone, so servers can cache them by their bytes."""
     parts = [
         _POST + (_HTTPS if secure else _HTTP),
         literal(b":path", method.encode("latin-1")),
@@ -291,7 +291,7 @@ def _timeout_s(text: str) -> float | None:
 
 
 def _binary(value: bytes) -> bytes:
-    """Metadata ending in -bin is base64, padded or not; what is not is handed on as nothing."""
+    """Decode `-bin` metadata from padded or unpadded base64. Invalid input becomes empty bytes."""
     try:
         return base64.b64decode(value + b"=" * (-len(value) % 4), validate=True)
     except binascii.Error:
@@ -299,14 +299,14 @@ def _binary(value: bytes) -> bytes:
 
 
 def literal(name: bytes, value: bytes) -> bytes:
-    """A header field without indexing, new name (RFC 7541 §6.2.2), no Huffman code."""
+    """Encode a literal field with a new name, without indexing or Huffman coding (RFC 7541 §6.2.2)."""
     if len(name) < 127 and len(value) < 127:
         return b"\0%c%b%c%b" % (len(name), name, len(value), value)
     return b"".join((b"\x00", integer(len(name)), name, integer(len(value)), value))
 
 
 def integer(value: int) -> bytes:
-    """HPACK's integer with a 7-bit prefix (RFC 7541 §5.1)."""
+    """Encode an HPACK integer with a 7-bit prefix (RFC 7541 §5.1)."""
     if value < 127:
         return bytes((value,))
     parts = bytearray((127,))
@@ -326,7 +326,7 @@ OK_TRAILERS: Final = literal(b"grpc-status", b"0")
 
 
 def trailers(code: int, message: str, metadata: Mapping[str, str | bytes]) -> bytes:
-    """The end of a call. `metadata` goes with it, binary values as base64."""
+    """Encode the trailers that end a call, including `metadata` with its binary values in base64."""
     parts = [literal(b"grpc-status", b"%d" % code)]
     if message:
         parts.append(literal(b"grpc-message", quote(message, safe=" !\"#$&'()*+,/:;<=>?@[\\]^`{|}~").encode()))
@@ -342,6 +342,6 @@ def _metadata(metadata: Mapping[str, str | bytes]) -> bytes:
 
 
 def refusal(status: int, problem: str) -> bytes:
-    """The whole answer, as a header block, to what is no request for this port."""
+    """Encode a headers-only HTTP error response to a request that this port cannot serve."""
     fields = ((b":status", b"%d" % status), (b"content-type", b"text/plain"), (b"x-problem", problem.encode()))
     return b"".join(literal(name, value) for name, value in fields)

@@ -1,8 +1,8 @@
-"""Header text in HPACK's Huffman code (RFC 7541, 5.2), decoded a byte at a time.
+"""Decodes HPACK's Huffman code (RFC 7541, 5.2) one byte at a time.
 
-hpack's own decoder goes by half bytes. Steps are put together from its table when they are first needed. Clients say
-the same again and again: curl's kind packs a whole token anew for each request, and paths begin alike. So long texts
-and the beginnings of others are kept.
+hpack's own decoder works in nibbles, and the byte transitions are built lazily from its table. Clients repeat
+themselves: curl and similar clients encode the whole token for each request, and paths share prefixes. So long
+strings and the prefixes of others are cached.
 """
 
 from __future__ import annotations
@@ -16,18 +16,18 @@ from hpack.huffman_table import HUFFMAN_COMPLETE, HUFFMAN_EMIT_SYMBOL, HUFFMAN_F
 BEGINNING_BYTES: Final = 16
 KEPT_BEGINNINGS: Final = 1024
 LONG_BYTES: Final = 100
-"""More than nearly every path has."""
+"""Longer strings are cached whole. Nearly every path is shorter."""
 LONGEST_KEPT_BYTES: Final = 4 << 10
 _Step = tuple[int, bytes]
-"""Where in `_steps` those of the next byte begin; and the text so far."""
+"""The next state, as an offset into `_steps`, and the decoded text."""
 _steps: Final[dict[int, _Step]] = {}
-"""By state and byte."""
+"""The transitions, keyed by state offset plus input byte."""
 _ends: Final = {0}
-"""Where a text may end: after a character, and in the padding."""
+"""The states in which a string may end: after a character, or in the padding."""
 
 
 def decode(data: bytes) -> bytes:
-    """Raises HPACKDecodingError."""
+    """Decode a Huffman-coded string. Raises HPACKDecodingError if it is invalid."""
     return _decode_again(data) if LONG_BYTES < len(data) <= LONGEST_KEPT_BYTES else _decode(data)
 
 
@@ -59,7 +59,7 @@ def _begin(opening: bytes) -> _Step:
 
 
 def _step(at: int, byte: int) -> _Step:
-    """Raises HPACKDecodingError."""
+    """Compute and cache the transition for one byte. Raises HPACKDecodingError if the code is invalid."""
     state, flags = at >> 8, 0
     text = bytearray()
     for half in (byte >> 4, byte & 15):

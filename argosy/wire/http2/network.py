@@ -1,7 +1,7 @@
-"""The network of a cluster's processes: gRPC in the event loop itself, on both sides.
+"""The `Network` of a cluster's processes, whose gRPC client and server both run directly in the event loop.
 
-The SDK dials by gRPC's own library instead (`argosy.wire.grpc_network.GrpcNetwork`). Here a call costs a fifth of the
-processor time, and waiting a third.
+The SDK dials with grpcio instead (`argosy.wire.grpc_network.GrpcNetwork`). Compared with that, a call here costs a
+fifth of the CPU time, and waiting costs a third.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from argosy.wire.rpc import Channel, Methods, Server, Tls
 
 
 class Http2Network:
-    """An `argosy.wire.rpc.Network`; mTLS where `tls` is given."""
+    """An `argosy.wire.rpc.Network` on Argosy's own HTTP/2 stack, with mutual TLS if `tls` is given."""
 
     async def serve(self, address: str, methods: Methods, tls: Tls | None = None) -> Server:
         server = Http2Server(methods)

@@ -1,4 +1,4 @@
-"""Listening for gRPC: addresses, mutual TLS, and the handler of each method. `GrpcNetwork.serve` is the caller."""
+"""The gRPC server: it listens, sets up mutual TLS and dispatches calls. `Http2Network.serve` creates it."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ _NOT_FOUND: Final = ANSWER_HEAD + trailers(int(Code.UNIMPLEMENTED), "Method not 
 
 
 class Http2Server(ConnectionOwner):
-    """An `argosy.wire.rpc.Server`."""
+    """An `argosy.wire.rpc.Server` on Argosy's own HTTP/2 stack."""
 
     protocols: Sequence[str] = ("h2",)
-    """What TLS offers, the preferred first."""
+    """The ALPN protocols that TLS offers, in order of preference."""
 
     def __init__(self, methods: Methods) -> None:
         super().__init__()
@@ -59,11 +59,11 @@ class Http2Server(ConnectionOwner):
         return ServerStream(connection, stream_id, head, unary, handler, most_bytes, direct, is_long=is_long)
 
     def connection(self) -> asyncio.Protocol:
-        """Who speaks with a client that has just connected."""
+        """Create the protocol object for a newly connected client."""
         return Connection(self)
 
     async def start(self, address: str, tls: Tls | None) -> None:
-        """Listen on `host:port`, `floating:host:port` or `unix:PATH`. Raises OSError, ssl.SSLError."""
+        """Listen on `host:port`, `floating:host:port` or `unix:PATH`. Raises OSError or ssl.SSLError on failure."""
         loop = asyncio.get_running_loop()
         context = server_context(tls, self.protocols) if tls is not None else None
         limit = HANDSHAKE_S if context is not None else None
@@ -98,7 +98,7 @@ class Http2Server(ConnectionOwner):
 
 
 class _Handshake(ssl.SSLObject):
-    """One connection's. Whose certificate is refused learns little of it, so the log says why."""
+    """A TLS session that logs why a client certificate was rejected, because the client sees little detail."""
 
     def do_handshake(self) -> None:
         try:
@@ -113,7 +113,7 @@ class _Handshake(ssl.SSLObject):
 
 
 def server_context(tls: Tls, protocols: Sequence[str]) -> ssl.SSLContext:
-    """With a `tls.ca` clients must show a certificate of it. Raises ssl.SSLError."""
+    """Build a server's TLS context, or raise ssl.SSLError. With `tls.ca`, clients need a certificate from it."""
     context = RenewedContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     if tls.ca:
@@ -121,13 +121,13 @@ def server_context(tls: Tls, protocols: Sequence[str]) -> ssl.SSLContext:
         context.verify_mode = ssl.CERT_REQUIRED
         context.load_verify_locations(cadata=tls.ca.decode())
     context.set_alpn_protocols(protocols)
-    context.num_tickets = 0  # a client connects once and stays
+    context.num_tickets = 0  # Clients stay connected, so session resumption is not needed.
     identify(context, tls)
     return context
 
 
 def identify(context: RenewedContext, tls: Tls) -> None:
-    """Raises OSError, ssl.SSLError among them."""
+    """Load the certificate and key into the context. Raises OSError, including ssl.SSLError, on failure."""
     if tls.files is not None:
         context.show(*tls.files)
         return
@@ -137,7 +137,7 @@ def identify(context: RenewedContext, tls: Tls) -> None:
 
 @contextlib.contextmanager
 def in_memory(content: bytes) -> Iterator[str]:
-    """A path under which `content` can be read: ssl takes files only, and keys stay off the disk."""
+    """Yield the path of an in-memory file with `content`. ssl reads only files, and keys must stay off disk."""
     fd = syscalls.memfd_create("pem")
     try:
         os.write(fd, content)

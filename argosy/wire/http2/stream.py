@@ -1,6 +1,6 @@
-"""One gRPC call: request messages in, the handler's task, answer messages out.
+"""The server side of one gRPC call: its request messages, its handler task and its response messages.
 
-A unary call has one message each way and is answered in one write; every other call is a pair of streams.
+A unary call has one message each way, and its response is sent in one write. Every other call is a pair of streams.
 """
 
 from __future__ import annotations
@@ -21,19 +21,20 @@ if TYPE_CHECKING:
     from argosy.wire.http2.connection import Connection
 
 WINDOW_BYTES: Final = 1 << 20
-"""What a client may send on one stream before the handler has taken it, once it has begun. A first message that is
-longer than HTTP/2's first window needs one of the connection's places (`Connection.has_place`)."""
+"""How much a client may send on a stream ahead of the handler, after the first message. A first message that exceeds
+HTTP/2's initial window needs one of the connection's slots (`Connection.has_place`).
+"""
 MESSAGE_S: Final = 34.0
-"""A call whose first message takes longer to come is ended, as REST bodies are; a stream may wait before it."""
+"""The time limit for receiving the first message, as for REST bodies. A stream may idle before it starts one."""
 LONG_BYTES: Final = 256 << 10
-"""A longer message is not copied to be sent in one row with its head."""
+"""A larger message is queued separately from its length prefix, to avoid copying it."""
 _PREFIX_BYTES: Final = 5
 
 log = logs.get("argosy.wire.http2.stream")
 
 
 class ServerStream(Exchange):
-    """See the module."""
+    """One gRPC call that is being served."""
 
     __slots__ = (
         "_begun",
@@ -65,13 +66,15 @@ class ServerStream(Exchange):
         *,
         is_long: bool = False,
     ) -> None:
-        """Exactly one of `unary` and `stream` is the handler; `most_bytes` is what a message may have, `is_long` says
-        that the answer may be."""
+        """Exactly one of `unary` and `stream` is the handler.
+
+        `most_bytes` limits a request message, and `is_long` marks a method whose response may be large.
+        """
         super().__init__(connection, stream_id)
         self._most_bytes = most_bytes
         self._late_from_s: float | None = None
         self._begun = False
-        """The first message is there, so that the handler can judge who sends more."""
+        """Whether the first message has arrived, so the handler can vet the client before it sends more."""
         self._direct = direct
         self._is_long = is_long
         self._head = head
@@ -88,7 +91,7 @@ class ServerStream(Exchange):
             self._start_timer()
             self._begin(self._run_stream(stream))
 
-    # What arrives
+    # Receiving
 
     def take(self, data: bytes, end: bool) -> None:
         if not self._buffer:
@@ -153,7 +156,7 @@ class ServerStream(Exchange):
             self._reader.set_result(None)
 
     def _message_bytes(self, offset: int) -> int | None:
-        """The size of the message at `offset`; None before its prefix is whole, or when it was refused."""
+        """Return the size of the message at `offset`, or None if its prefix is incomplete or it is rejected."""
         buffer = self._buffer
         if len(buffer) < offset + _PREFIX_BYTES:
             return None
@@ -175,7 +178,7 @@ class ServerStream(Exchange):
         self._cancel()
 
     def credit(self) -> None:
-        """Also waits while too many long messages are coming."""
+        """Extend the receive window, unless much is unread or too many large messages are already arriving."""
         if not self._begun and (self._fits() or not self._connection.has_place(self)):
             return
         if self._held_bytes < WINDOW_BYTES // 2 and self.receive_window < WINDOW_BYTES // 2 and not self._ended:
@@ -183,7 +186,7 @@ class ServerStream(Exchange):
             self._connection.write(frames.window_update(self.id, size))
 
     def _fits(self) -> bool:
-        """Whether the client may send the rest of the first message as it is."""
+        """Return whether the rest of the first message fits in the current receive window."""
         if self._answered or len(self._buffer) < _PREFIX_BYTES:
             return True
         (size,) = frames.u32(self._buffer, 1)
@@ -215,7 +218,7 @@ class ServerStream(Exchange):
     # The handler
 
     def _answer_directly(self, direct: Direct, message: bytes) -> bool:
-        """Whether `direct` takes the call. It counts until it is settled, even if its client has left."""
+        """Return whether `direct` accepts the call. It counts as a task until done, even if the client leaves."""
         self._connection.tasks += 1
         if direct(message, self._head.metadata, self):
             return True
@@ -223,7 +226,7 @@ class ServerStream(Exchange):
         return False
 
     def set_result(self, message: bytes, /) -> None:
-        """Of a call that is answered directly."""
+        """Send the response of a call that a `Direct` handler accepted."""
         self._connection.task_done()
         self._answer(message)
 
@@ -239,7 +242,7 @@ class ServerStream(Exchange):
     def _done(self, task: asyncio.Task[None]) -> None:
         self._connection.task_done()
         if not self._answered and self._last is None:
-            self._cancelled()  # before its first step
+            self._cancelled()  # The task was cancelled before it started.
         if not task.cancelled() and task.exception() is not None:
             log.error("a handler did not close", method=self._head.path, error=task.exception())
 
@@ -285,7 +288,7 @@ class ServerStream(Exchange):
             await self._reader
 
     def _failed(self, error: BaseException) -> None:
-        """What a handler raised becomes the call's end."""
+        """End the call with the status that corresponds to the handler's exception."""
         if isinstance(error, RpcError):
             self.fail(error)
         elif isinstance(error, asyncio.CancelledError):
@@ -295,7 +298,7 @@ class ServerStream(Exchange):
             self.fail(RpcError(Code.UNKNOWN, f"Unexpected {type(error)}: {error}"))
 
     def _cancelled(self) -> None:
-        """By the deadline, by the client, or because the server stops."""
+        """End a call that was cancelled by its deadline, its client or the server's shutdown."""
         if self._expired:
             self.fail(RpcError(Code.DEADLINE_EXCEEDED, "Deadline Exceeded"))
         else:
@@ -323,10 +326,10 @@ class ServerStream(Exchange):
             self._timer.cancel()
             self._timer = None
 
-    # What goes out
+    # Sending
 
     def _answer(self, message: bytes) -> None:
-        """The only message and the end, in one write where the windows allow."""
+        """Send the only response message and the trailers, in one write if flow control allows."""
         if self._answered:
             return
         connection = self._connection
@@ -350,7 +353,7 @@ class ServerStream(Exchange):
         self.finish()
 
     async def _send(self, message: bytes) -> None:
-        """One of many messages."""
+        """Send one message of a response stream, and wait until it is written."""
         if not self._answered:
             self._queue(message)
             await self.sent()

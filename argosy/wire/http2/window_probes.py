@@ -1,8 +1,8 @@
-"""The pings by which gRPC for Go measures whether its windows are large enough (`bdp_estimator.go`).
+"""Delays the acks of the pings with which grpc-go sizes its flow control windows (`bdp_estimator.go`).
 
-It sends the next as soon as the last is answered and a message arrives. Answered at once, that is a ping for each
-small call, which costs both sides as many system calls and wake-ups as the call itself. So the answer waits a little,
-unless a window has held something back: only then is there anything to measure. All other pings are answered at once.
+grpc-go sends the next ping as soon as the last is acknowledged and a message arrives. Immediate acks would mean one
+ping per small call, which costs both sides as many system calls and wakeups as the call itself. So the ack is delayed
+briefly, unless a window was exhausted: only then is there anything to measure. Other pings are acknowledged at once.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _ANSWER: Final = frames.frame(frames.PING, frames.ACK, 0, PROBE)
 
 
 class WindowProbes:
-    """Of one connection."""
+    """The delayed ping acknowledgment of one connection."""
 
     __slots__ = ("_held", "_is_narrow", "_loop", "_write")
 
@@ -28,10 +28,10 @@ class WindowProbes:
         self._write = write
         self._held: asyncio.TimerHandle | None = None
         self._is_narrow = False
-        """A window was used up since the last probe came."""
+        """Whether a window was exhausted since the last probe arrived."""
 
     def holds(self, payload: bytes) -> bool:
-        """Whether this ping is answered from here, later."""
+        """Return whether this ping is held, in which case this object acknowledges it later."""
         if payload != PROBE or self._held is not None:
             return False
         if self._is_narrow:
@@ -41,7 +41,7 @@ class WindowProbes:
         return True
 
     def hurry(self) -> None:
-        """A window is used up."""
+        """Record that a window is exhausted, and acknowledge any held ping now."""
         self._is_narrow = True
         if self._held is not None:
             self._held.cancel()
