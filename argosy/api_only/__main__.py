@@ -39,7 +39,7 @@ class Config:
 
 
 def main() -> None:
-    options = flags.parse(Config, "argosy-api-only", "A control plane in one process.")
+    options = flags.parse(Config, "argosy-api-only", "Run a Kubernetes control plane in a single process.")
     with loading.quickly():
         import uvloop
 

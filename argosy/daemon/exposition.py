@@ -88,7 +88,7 @@ def usage() -> list[Lines]:
         for metric in ProcessCollector(registry=None).collect()
         for sample in metric.samples
     ]
-    about = "Tasks of asyncio and threads, which are here what goroutines are to a program in Go"
+    about = "Number of asyncio tasks and threads, the equivalent of goroutines"
     return [*found, family("gauge", "go_goroutines", about, _tasks() + threading.active_count())]
 
 
@@ -103,5 +103,5 @@ def _tasks() -> int:
 def process() -> list[Lines]:
     """Return this process's resource usage metrics and `kubernetes_build_info`."""
     version = {"major": str(RELEASE[0]), "minor": str(RELEASE[1]), "git_version": f"v{RELEASE[0]}.{RELEASE[1]}.0"}
-    about = "A metric with a constant 1 value, labeled by the version of Kubernetes whose API this is"
+    about = "A metric with a constant 1 value, labeled by the Kubernetes API version served"
     return [*usage(), family("gauge", "kubernetes_build_info", about, {tuple(version.values()): 1}, tuple(version))]

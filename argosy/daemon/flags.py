@@ -136,7 +136,12 @@ def plain(config: type[object], argument: str) -> str:
 def parse(config: type[C], program: str, description: str, arguments: Sequence[str] | None = None) -> C:
     """Parse `arguments` (default: the process's). Exits with 2 and a message on a bad flag."""
     reading = parser(config, program, description)
-    reading.add_argument(FAULT_CONTROLS, metavar="FILE", default="", help="faults of its clock and disk, for tests")
+    reading.add_argument(
+        FAULT_CONTROLS,
+        metavar="FILE",
+        default="",
+        help="file that controls injected clock and disk faults, for tests",
+    )
     given = sys.argv[1:] if arguments is None else arguments
     values = vars(reading.parse_args([plain(config, argument) for argument in given]))
     controls = str(values.pop("fault_controls"))
