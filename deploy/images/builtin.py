@@ -1,7 +1,7 @@
-"""The images a cluster has without a registry: the sandbox's pause, busybox, and the demo's two versions.
+"""Builds the images that a cluster has without a registry: pause, busybox and two versions of a demo server.
 
-All are made from Debian's static busybox; the demo is its small HTTP server under a shell that is told how to end.
-`argosy up` writes them into one archive and loads it into every node.
+They are based on Debian's static busybox, and the demo is its HTTP server under a shell that handles SIGTERM. `argosy
+up` writes them into one archive and loads it into every node.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ PAUSE_IMAGE: Final = "registry.k8s.io/pause:3.9"
 _PASSWD: Final = b"root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n"
 _GROUP: Final = b"root:x:0:\nnogroup:x:65534:\n"
 
-# The demo answers / with its host's name and version. /healthz and /ready are there unless /tmp/unhealthy or
-# /tmp/unready exists, looked at once a second without a fork, so that anyone can make either fail. After SIGTERM it
-# serves on for three seconds, while rules elsewhere still send it requests, then ends.
+# The demo serves its host name and version at /. Creating /tmp/unhealthy or /tmp/unready makes /healthz or /ready
+# fail, which it checks once a second without forking. After SIGTERM it serves for three more seconds, while proxies
+# may still send it requests.
 _DEMO_START: Final = """#!/bin/sh
 mkdir -p /tmp/www
 echo "$(hostname) $VERSION" >/tmp/www/index.html
@@ -59,7 +59,7 @@ done
 
 
 def busybox_path() -> str:
-    """Raises FileNotFoundError where Debian's busybox-static is not installed."""
+    """Return the path of a static busybox. Raises FileNotFoundError if none is installed."""
     for path in BUSYBOX:
         if is_static(path):
             return path
@@ -98,9 +98,9 @@ def demo_layer() -> bytes:
 
 
 def pause_program() -> bytes:
-    """A static x86-64 ELF of under 200 bytes: children are reaped, and SIGTERM or SIGINT ends it.
+    """Return a static x86-64 pause program of under 200 bytes, which reaps children and exits on SIGTERM or SIGINT.
 
-    The first process of a PID namespace has no default actions: it ends by a signal that it asks for, or by SIGKILL.
+    It waits for those signals explicitly, because PID 1 of a namespace has no default signal actions.
     """
     code = b"".join(
         (
@@ -116,7 +116,7 @@ def pause_program() -> bytes:
             b"\x6a\x0e\x58\x0f\x05",  # rt_sigprocmask
             b"\x48\x89\xf7\x31\xf6",  # rdi = the set, rsi = 0
             b"\xb8\x80\x00\x00\x00\x0f\x05",  # rt_sigtimedwait, without a limit
-            b"\x85\xc0\x78\xf5",  # again when it was interrupted
+            b"\x85\xc0\x78\xf5",  # retry if interrupted
             b"\x31\xff\x6a\x3c\x58\x0f\x05",  # exit(0)
         )
     )
@@ -129,11 +129,11 @@ def pause_program() -> bytes:
 
 
 PAUSE_SCRIPT: Final = "trap 'exit 0' TERM INT; while :; do /bin/busybox sleep 2147483647 & wait $!; done"
-"""The same for busybox's shell."""
+"""The pause program as a busybox shell script."""
 
 
 def pause_image(busybox: bytes) -> oci.Image:
-    """Every sandbox's first process; a shell that sleeps where the small program does not run."""
+    """Return the sandbox image, which uses the shell script on architectures other than amd64."""
     if architecture() == "amd64":
         layer = oci.Layer(files={"pause": (pause_program(), 0o755)}).tar()
         return oci.Image([PAUSE_IMAGE], [layer], {"Entrypoint": ["/pause"]})
@@ -144,7 +144,7 @@ SHELL_NAMES: Final = ("docker.io/library/busybox:latest", "docker.io/library/bus
 
 
 def names() -> list[str]:
-    """What the built-in images are called: no registry has them, so nodes keep them."""
+    """Return the names of the built-in images, which nodes must keep because they cannot be pulled again."""
     return [PAUSE_IMAGE, *SHELL_NAMES, *(f"docker.io/myregistry/api:{version}" for version in DEMO_VERSIONS)]
 
 
@@ -168,7 +168,7 @@ def images() -> list[oci.Image]:
 
 
 def write_archive(path: str) -> None:
-    """Write them all into one OCI archive. Raises OSError."""
+    """Write all built-in images into one OCI archive. Raises OSError."""
     os.makedirs(os.path.dirname(path), exist_ok=True)
     temporary = path + ".new"
     with open(temporary, "wb") as file:

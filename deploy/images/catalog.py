@@ -30,7 +30,7 @@ class Entry:
     """The last load or removal of one image name."""
 
     number: int
-    """Counts the cluster's loads and removals."""
+    """The sequence number of this change among the cluster's loads and removals."""
     archive: str = ""
     """The name of a file beside the catalog; empty if the image was removed."""
 
@@ -46,9 +46,9 @@ class Catalog:
 
     last_number: int = 0
     images: Mapping[str, Entry] = field(default_factory=dict)
-    """For every node, including those that are added later."""
+    """The entries for every node, including those added later."""
     nodes: Mapping[str, Mapping[str, Entry]] = field(default_factory=dict)
-    """For single nodes (`--node`). Each is newer than the entry of the same name in `images`."""
+    """The entries for individual nodes (`--node`). Each is newer than the one of the same name in `images`."""
 
     def for_node(self, node: str) -> dict[str, Entry]:
         """Return the entries that apply to a node."""

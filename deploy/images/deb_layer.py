@@ -1,8 +1,8 @@
-"""One image layer from the files of Debian packages. Bytes in, bytes out; the same packages give the same bytes.
+"""Builds one image layer from the files of Debian packages. The same packages give the same bytes.
 
-Packages are not installed: no maintainer script runs. /bin, /sbin and /lib are links into /usr as on every Debian;
-busybox gives the shell and each command that no package brings; accounts are those of Debian's base-passwd, and the
-one that the image runs as. Documentation, manuals and translations stay behind, copyright files come along.
+No maintainer script runs. As on Debian, /bin, /sbin and /lib are symlinks into /usr. busybox provides the shell and
+any command that no package does. The accounts are those of base-passwd plus the image's user. Documentation, manuals
+and translations are left out, except copyright files.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Final
 from argosy.deploy.images import wget
 
 MERGED: Final = ("bin", "sbin", "lib", "lib32", "lib64", "libx32")
-"""Top folders that are links into /usr (usrmerge)."""
+"""The top-level directories that are symlinks into /usr (usrmerge)."""
 _ALWAYS: Final = ("bin", "sbin", "lib")
 _LEFT_OUT: Final = tuple(
     f"usr/share/{name}/" for name in ("bug", "doc", "doc-base", "info", "lintian", "locale", "man")
@@ -39,11 +39,11 @@ _GROUPS: Final = (
     *(("www-data", 33), ("backup", 34), ("utmp", 43), ("staff", 50), ("users", 100), ("nogroup", 65534)),
 )
 FIRST_ID: Final = 999
-"""The id of an account that Debian has no fixed one for, as its packages' own system users get them."""
+"""The ID for an account that has no fixed one in Debian, in the range of its system users."""
 
 
 def resolve_user(user: str) -> tuple[str, int, int]:
-    """Name, uid and gid of `NAME`, `UID` or `UID:GID`; a name without a fixed id gets one. Raises ValueError."""
+    """Return the name, UID and GID for `NAME`, `UID` or `UID:GID`. Raises ValueError if it is invalid."""
     if not user:
         return "root", 0, 0
     users = {name: uid for name, uid, _home in _ACCOUNTS}
@@ -61,7 +61,7 @@ def resolve_user(user: str) -> tuple[str, int, int]:
 
 
 def passwd(name: str, uid: int, gid: int) -> tuple[bytes, bytes]:
-    """The files /etc/passwd and /etc/group."""
+    """Return the contents of /etc/passwd and /etc/group, including this user."""
     accounts = [(each, number, number, home) for each, number, home in _ACCOUNTS]
     groups = list(_GROUPS)
     if name and all(each != name for each, *_rest in accounts):
@@ -76,16 +76,16 @@ def passwd(name: str, uid: int, gid: int) -> tuple[bytes, bytes]:
 
 
 def merge_usr(path: str) -> str:
-    """Where a packaged path is in the image."""
+    """Return a packaged file's path in the image after usrmerge."""
     top = path.partition("/")[0]
     return f"usr/{path}" if top in MERGED else path
 
 
 class LayerBuilder:
-    """Files of one layer by path; a later one replaces an earlier one."""
+    """Collects a layer's files by path. A later file replaces an earlier one."""
 
     def __init__(self, without: Sequence[str] = ()) -> None:
-        """`without` are patterns of absolute paths that no package brings in; `*` stands for slashes too."""
+        """Take patterns of absolute paths to exclude from packages, in which `*` also matches slashes."""
         self._without = without
         self._entries: dict[str, tuple[tarfile.TarInfo, bytes]] = {}
         for path, mode in FOLDERS.items():
@@ -110,7 +110,7 @@ class LayerBuilder:
         return path in self._entries
 
     def package(self, data_tar: bytes) -> None:
-        """The files of one package, as `dpkg-deb --fsys-tarfile` gives them. Raises tarfile.TarError."""
+        """Add one package's files from the output of `dpkg-deb --fsys-tarfile`. Raises tarfile.TarError."""
         with tarfile.open(fileobj=io.BytesIO(data_tar)) as archive:
             for member in archive:
                 self._add(member, archive)
@@ -133,7 +133,7 @@ class LayerBuilder:
         if member.issym():
             entry.linkname = member.linkname
             if new != path and member.linkname.startswith("../"):
-                # Relative to where it was; it moved one folder down.
+                # The link moved under /usr, so resolve its relative target from the old location.
                 entry.linkname = posixpath.normpath(posixpath.join("/", posixpath.dirname(path), member.linkname))
         elif member.islnk():
             entry.linkname = merge_usr(posixpath.normpath(member.linkname).lstrip("/"))
@@ -145,7 +145,7 @@ class LayerBuilder:
         self._entries[new] = entry, data
 
     def commands(self, busybox: bytes, names: Sequence[str]) -> None:
-        """busybox, under the name of each of its commands that nothing else brought."""
+        """Add busybox, and a link for each of its commands that no package provides."""
         self.file("usr/bin/busybox", busybox, 0o755)
         for name in names:
             if any(f"usr/{folder}/{name}" in self for folder in ("bin", "sbin")):
@@ -159,7 +159,7 @@ class LayerBuilder:
                 self.link(f"usr/bin/{name}", wget.COPY if copied else "busybox")
 
     def tar(self) -> bytes:
-        """Every folder before what is in it; hard links after their target."""
+        """Return the layer as a tar, with directories before their contents and hard links after their targets."""
         for path in list(self._entries):
             parent = posixpath.dirname(path)
             while parent and parent not in self._entries:
@@ -185,10 +185,10 @@ def build(
     writable: Sequence[str] = (),
     without: Sequence[str] = (),
 ) -> bytes:
-    """The layer. `packages` are their data archives, `writable` absolute folders that the user owns, `without`
-    patterns of absolute paths that are left out.
+    """Build a layer from the packages' data archives.
 
-    Raises ValueError for a user or folder that cannot be, tarfile.TarError.
+    `writable` lists absolute directories that the user owns, and `without` patterns of absolute paths to exclude.
+    Raises ValueError for an invalid user or directory, or tarfile.TarError.
     """
     name, uid, gid = resolve_user(user)
     builder = LayerBuilder(without)

@@ -1,8 +1,8 @@
-"""`argosy image from-packages`: an image of Debian packages, without Docker, a registry or an installation.
+"""Implements `argosy image from-packages`: builds an image from Debian packages without Docker or a registry.
 
-The packages and what they need to run are fetched by apt (deploy/images/apt.py), put into one layer with busybox
-(deploy/images/deb_layer.py) and written as an OCI archive, which is kept in the cache folder under a name made of
-everything that went in: the same packages in the same versions are built once.
+apt downloads the packages and their dependencies (deploy/images/apt.py), which go into one layer with busybox
+(deploy/images/deb_layer.py). The OCI archive is cached under a hash of all inputs, so the same package versions are
+built only once.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from argosy.deploy.images.builtin import busybox_path
 from argosy.host import RealClock
 
 RECIPE: Final = 2
-"""To be raised with every change of what is built from the same packages."""
+"""The cache version. Increment it whenever the same packages would produce a different image."""
 KEEP_S: Final = 30 * 86400.0
 PATH: Final = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -42,27 +42,27 @@ _PORT: Final = re.compile(r"(?P<number>[0-9]{1,5})(?:/(?P<protocol>tcp|udp|sctp)
 
 @dataclass(frozen=True)
 class PackageImage:
-    """What is to be built."""
+    """The specification of an image to build."""
 
     name: str
-    """`redis:7`, `registry.test/team/web:1`; without a tag it is `latest`."""
+    """The image name, such as `redis:7` or `registry.test/team/web:1`. The default tag is `latest`."""
     packages: Sequence[str]
     command: Sequence[str] = ()
-    """The entry point; none: busybox's shell."""
+    """The entrypoint, or empty for busybox's shell."""
     user: str = ""
-    """`NAME`, `UID` or `UID:GID`; empty: root. It stands in the image as numbers, so that runAsNonRoot can tell."""
+    """`NAME`, `UID` or `UID:GID`, or empty for root. It is stored as numbers so that runAsNonRoot can check it."""
     expose: Sequence[str] = ()
-    """`6379`, `53/udp`."""
+    """The exposed ports, such as `6379` or `53/udp`."""
     env: Sequence[str] = ()
-    """`KEY=VALUE`."""
+    """Environment variables as `KEY=VALUE`."""
     writable: Sequence[str] = ()
-    """Folders of the image that the user owns."""
+    """The directories in the image that the user owns."""
     without: Sequence[str] = ()
-    """What packages bring and the image is not to have: `/usr/bin/promtool`, `/usr/share/javascript/*`."""
+    """Patterns of packaged files to leave out, such as `/usr/bin/promtool` or `/usr/share/javascript/*`."""
 
 
 def full_name(name: str) -> str:
-    """As containerd and the kubelet know it: with its registry and tag. Raises ValueError."""
+    """Complete an image name with its registry and tag. Raises ValueError if it is invalid."""
     if len(name) > 255 or not _REFERENCE.fullmatch(name):
         raise ValueError(f"{name!r} is not an image's name: NAME[:TAG] is wanted, in lower case")
     first, slash, _rest = name.partition("/")
@@ -74,7 +74,7 @@ def full_name(name: str) -> str:
 
 
 def run_config(spec: PackageImage) -> dict[str, Any]:
-    """The image's run configuration. Raises ValueError."""
+    """Return the image's OCI run configuration. Raises ValueError for an invalid user, variable or port."""
     _name, uid, gid = deb_layer.resolve_user(spec.user)
     config: dict[str, Any] = {"Env": [PATH, *spec.env]}
     for item in spec.env:
@@ -98,14 +98,14 @@ def run_config(spec: PackageImage) -> dict[str, Any]:
 
 
 def cache_folder() -> Path:
-    """The user's (XDG Base Directory Specification)."""
+    """Return Argosy's cache directory for this user, following the XDG Base Directory Specification."""
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "argosy"
 
 
 def build(spec: PackageImage, cache: Path | None = None, apt_options: Sequence[str] = ()) -> Path:
-    """The image's archive in the cache folder, built if it is not there. Folder default: `cache_folder()`.
+    """Return the image's archive in `cache` (default: `cache_folder()`), building it if necessary.
 
-    Raises ValueError for what cannot be, AptError, FileNotFoundError without busybox-static, OSError.
+    Raises ValueError for an invalid spec, AptError, FileNotFoundError without busybox-static, or OSError.
     """
     cache = cache or cache_folder()
     name, config = full_name(spec.name), run_config(spec)
@@ -140,7 +140,7 @@ def build(spec: PackageImage, cache: Path | None = None, apt_options: Sequence[s
 
 
 def _prune(cache: Path, used: Iterable[Path]) -> None:
-    """What nobody asked for in a month goes; what is used now was asked for now."""
+    """Mark the `used` files as fresh, and delete cached files that have been unused for a month."""
     for path in used:
         if path.exists():
             os.utime(path)
@@ -152,7 +152,7 @@ def _prune(cache: Path, used: Iterable[Path]) -> None:
 
 
 def _contents(debs: Sequence[Deb]) -> list[bytes]:
-    """The data archive of each, as tar."""
+    """Return each package's data archive as an uncompressed tar."""
 
     def unpack(deb: Deb) -> bytes:
         done = subprocess.run(["dpkg-deb", "--fsys-tarfile", str(deb.path)], capture_output=True, check=False)

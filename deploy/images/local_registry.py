@@ -1,6 +1,6 @@
-"""A cluster's own registry (`argosy up --local-registry`): Debian's docker-registry on this machine's loopback.
+"""Configures a cluster's local registry (`argosy up --local-registry`): docker-registry on the host's loopback.
 
-The supervisor runs it (`argosy.deploy.spec.processes`); nodes reach it as they reach any registry there.
+The supervisor runs it (`argosy.deploy.spec.processes`), and nodes reach it like any other loopback registry.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ READY_S: Final = 30.0
 
 
 class RegistryError(UserError):
-    """It cannot run; the message says why."""
+    """The local registry cannot run. The message says why."""
 
 
 def check_installed() -> None:
-    """Raises RegistryError."""
+    """Raise RegistryError if docker-registry is not installed."""
     if programs.find(REGISTRY_PROGRAM) is None:
         raise RegistryError(
             f"--local-registry: {REGISTRY_PROGRAM} is not installed; `argosy setup` installs it on Debian and Ubuntu"
@@ -33,7 +33,7 @@ def check_installed() -> None:
 
 
 def prepare(layout: Layout, config: ClusterConfig) -> None:
-    """Write its configuration, if the cluster has one. Raises OSError."""
+    """Write the registry's configuration if the cluster has a registry. Raises OSError."""
     if not config.local_registry_port:
         return
     settings = {
@@ -46,7 +46,7 @@ def prepare(layout: Layout, config: ClusterConfig) -> None:
 
 
 def await_answer(layout: Layout, config: ClusterConfig) -> None:
-    """Until it takes images, if the cluster has one. Raises RegistryError."""
+    """Wait until the cluster's registry, if any, accepts connections. Raises RegistryError on timeout."""
     port = config.local_registry_port
     if port and not wait_until(lambda: netns.accepts("", LOOPBACK, port), time_limits.step_s(READY_S)):
         logs = f"`argosy logs {REGISTRY}{which(layout.name)}`"

@@ -1,4 +1,4 @@
-"""Which images nodes have, as their containerd says by CRI."""
+"""Lists the images on nodes by querying their containerd through CRI."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ ID_CHARS: Final = 12
 
 
 class ListingError(UserError):
-    """A node does not say; the message names it."""
+    """A node's images could not be listed. The message names the node."""
 
 
 @dataclass(frozen=True)
 class NodeImage:
     id: str
-    """sha256:…"""
+    """The image ID, starting with `sha256:`."""
     names: tuple[str, ...]
-    """Tags; of an image without one its digests."""
+    """The image's tags, or its digests if it has none."""
     size_bytes: int
 
     @property
@@ -35,7 +35,7 @@ class NodeImage:
 
 
 async def images(sockets: Mapping[str, str]) -> dict[str, list[NodeImage]]:
-    """Of each node, by name. `sockets` are its containerd's. Raises ListingError."""
+    """Return each node's images, given its containerd socket by node name. Raises ListingError."""
     found = await asyncio.gather(*(_images(node, path) for node, path in sockets.items()))
     return dict(zip(sockets, found, strict=True))
 

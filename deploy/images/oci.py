@@ -1,7 +1,7 @@
-"""Writes OCI image archives from files in memory; no registry and no Docker needed. Pure: bytes in, bytes out.
+"""Builds OCI image archives in memory, without a registry or Docker.
 
-`argosy.deploy.images.builtin` builds the project's own images with it; tests build theirs. Layers are stored
-uncompressed: they are loaded once, from a local file, and unpacking is what takes time.
+`argosy.deploy.images.builtin` and the tests use it. Layers are uncompressed, because they are loaded once from a
+local file and decompression would dominate the time.
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ MANIFEST: Final = "application/vnd.oci.image.manifest.v1+json"
 CONFIG: Final = "application/vnd.oci.image.config.v1+json"
 LAYER: Final = "application/vnd.oci.image.layer.v1.tar"
 CREATED: Final = "2024-01-01T00:00:00Z"
-"""A fixed date: the same content is the same digest."""
+"""A fixed creation date, so that the same content has the same digest."""
 
 
 @dataclass(frozen=True)
 class Layer:
-    """Files, folders and links of one layer; paths are relative, without a leading slash."""
+    """The files, directories and symlinks of one layer, by path without a leading slash."""
 
     files: Mapping[str, tuple[bytes, int]] = field(default_factory=dict)
-    """Path → content and mode."""
+    """Each file's content and mode, by path."""
     folders: Mapping[str, int] = field(default_factory=dict)
     links: Mapping[str, str] = field(default_factory=dict)
 
@@ -59,7 +59,7 @@ class Image:
     names: Sequence[str]
     layers: Sequence[bytes]
     config: Mapping[str, Any]
-    """`Cmd`, `Entrypoint`, `Env`, `ExposedPorts`, … as the OCI image specification has them."""
+    """The OCI run configuration, with keys such as `Cmd`, `Entrypoint`, `Env` and `ExposedPorts`."""
 
 
 def digest(blob: bytes) -> str:
@@ -67,7 +67,7 @@ def digest(blob: bytes) -> str:
 
 
 def archive(images: Sequence[Image], *, arch: str = "") -> bytes:
-    """An OCI archive (a tar) of several images that share the blobs they have in common."""
+    """Return an OCI archive (a tar) of these images, storing shared blobs once."""
     arch = arch or architecture()
     blobs: dict[str, bytes] = {}
 

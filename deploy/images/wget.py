@@ -1,9 +1,8 @@
-"""The images' wget: Debian's busybox is built without its time limits, and dies of a fault where one is asked for.
+"""A wget wrapper for the images, because Debian's busybox lacks wget timeouts and crashes if one is requested.
 
-A script takes `-T SEC` and `--timeout SEC` in front of it, and ends a transfer that has read nothing for so long.
-Probes ask so, and whoever waits for a Service. Debian's shell, which is busybox too, runs the commands of its own
-program without a look at the PATH, and so do `timeout` and its like: in the images these are a copy that does not
-know wget.
+Probes and scripts that wait for a Service use `-T SEC` or `--timeout SEC`, so the wrapper handles them and aborts a
+transfer that has stalled that long. Debian's busybox shell, and commands such as `timeout`, run built-in applets
+without searching PATH, so the images use a copy of busybox that does not know wget for those.
 """
 
 from __future__ import annotations
@@ -13,11 +12,11 @@ from typing import Final
 
 BY_PATH: Final = ("busybox", "wget")
 COPY: Final = "ash"
-"""The copy's own name."""
+"""The name of the patched copy of busybox."""
 STARTERS: Final = (
     "chroot", "env", "find", "nice", "nohup", "setsid", "sh", "time", "timeout", "watch", "xargs",
 )  # fmt: skip
-"""Commands that run others: links to the copy."""
+"""The commands that run other commands, which link to the patched copy."""
 SCRIPT: Final = b"""#!/bin/sh
 limit=0 needs= left=$#
 while [ "$left" -gt 0 ]; do
@@ -96,14 +95,14 @@ exit "$code"
 
 
 def shell(busybox: bytes, commands: Sequence[str]) -> bytes:
-    """The program without the names `wget` and `busybox`, so that its shell finds both by the PATH.
+    """Return busybox with the applet names `wget` and `busybox` hidden, so that its shell finds them through PATH.
 
-    `commands` is what `busybox --list` prints: the program searches the same names, in that order. Where they are not
-    found in it, it is given back as it is.
+    `commands` is the output of `busybox --list`, which matches the program's applet table. If that table is not found
+    exactly once, the program is returned unchanged.
     """
     table = "\0".join(commands).encode()
     if busybox.count(table) != 1:
         return busybox
-    # The last letter in upper case: nobody asks for that, and the order stays.
+    # Uppercasing the last letter hides the name and keeps the table sorted.
     names = "\0".join(name[:-1] + name[-1].upper() if name in BY_PATH else name for name in commands)
     return busybox.replace(table, names.encode())

@@ -1,12 +1,12 @@
-"""Carries connections between this machine's network and a cluster's namespaces: a process of its own.
+"""A process that forwards connections between the host's network and a cluster's namespaces.
 
-A listening socket stays in the network where it was made, and what this process dials is in the one where it runs. So
-the supervisor makes sockets on one side and starts this on the other:
+A listening socket stays in the namespace where it was created, while outgoing connections use the process's own. The
+supervisor therefore creates the sockets on one side and starts the relay on the other:
 
-- Ports of this machine that lead into a cluster (`argosy up -p 8080:30080`, the ingress's port) are the machine's;
-  this runs in the cluster's LAN. Bytes pass as they are.
-- An API server's loopback is not the machine's. For `argosy up --etcd-servers http://127.0.0.1:2379` sockets of that
-  address are made in its namespace, and this runs in the machine's network.
+- For published ports (`argosy up -p 8080:30080`, the ingress), the sockets are on the host and the relay runs in the
+  LAN. Bytes pass unchanged.
+- For `argosy up --etcd-servers http://127.0.0.1:2379`, the sockets are on each API server's loopback and the relay
+  runs on the host.
 """
 
 from __future__ import annotations
@@ -45,15 +45,15 @@ class Config:
 
 
 class _End(Wired):
-    """One end of a carried connection; what it receives goes to `other`."""
+    """One end of a forwarded connection, which writes what it receives to `other`."""
 
     def __init__(self) -> None:
         super().__init__()
         self.other: _End | None = None
         self.early = b""
-        """What came before there was another end: a transport may read once more after it was told to pause."""
+        """Data received before the other end existed. A transport may read once more after being paused."""
         self.has_ended = False
-        """Its peer sends no more, but may wait for answers."""
+        """Whether the peer has finished sending. It may still be waiting for a response."""
 
     def data_received(self, data: bytes) -> None:
         if self.other is not None and self.other.transport is not None:
@@ -62,7 +62,7 @@ class _End(Wired):
             self.early += data
 
     def eof_received(self) -> bool:
-        """Half of the connection stays open, until the other end has ended too."""
+        """Keep the connection half open until the other end has finished too."""
         self.has_ended = True
         self._pass_end()
         return True
@@ -78,7 +78,7 @@ class _End(Wired):
             other.transport.write_eof()
 
     def join(self, other: _End) -> None:
-        """What was received before goes to `other` first."""
+        """Start forwarding to `other`, beginning with any data already received."""
         self.other = other
         if self.early and other.transport is not None:
             other.transport.write(self.early)
@@ -87,7 +87,7 @@ class _End(Wired):
             self._pass_end()
 
     def pause_writing(self) -> None:
-        """The peer at this end reads slower than the other end sends."""
+        """Pause the other end, because this end's peer reads too slowly."""
         if self.other is not None and self.other.transport is not None:
             self.other.transport.pause_reading()
 
@@ -101,9 +101,9 @@ class _End(Wired):
 
 
 class _Accepted(_End):
-    """The end where a client came in: dials the target, and reads nothing before that has answered.
+    """The client's end, which connects to the target and pauses reading until that succeeds.
 
-    Where TLS has a port of its own, the client's first bytes decide which one is dialled.
+    If TLS has a separate port, the client's first byte selects the port.
     """
 
     def __init__(self, host: str, port: int, tls_port: int = 0, addresses: Addresses | None = None) -> None:
@@ -124,7 +124,7 @@ class _Accepted(_End):
 
     def eof_received(self) -> bool:
         if self._dialling is None and self.transport is not None:
-            self.transport.close()  # it never said anything
+            self.transport.close()  # the client never sent anything
         return super().eof_received()
 
     def _begin(self) -> None:
@@ -155,15 +155,15 @@ class _Accepted(_End):
 
 
 def _is_itself(transport: asyncio.Transport) -> bool:
-    """Dialled while nobody listened, the kernel may take the very port dialled for our end, and connect it to itself.
+    """Return whether a socket has connected to itself, which can happen when nothing listens on the port.
 
-    Kept, such a connection would keep the port from the server that is to listen there.
+    Such a connection must be dropped, or it would keep the real server from binding the port.
     """
     return bool(transport.get_extra_info("sockname") == transport.get_extra_info("peername"))
 
 
 async def run(config: Config) -> None:
-    """Until SIGTERM."""
+    """Forward connections until SIGTERM or SIGINT."""
     loop = asyncio.get_running_loop()
     stopping = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):

@@ -1,15 +1,15 @@
-"""Boots a node: enters its namespaces, lays its root file system out and becomes its PID 1.
+"""Boots a node: enters its namespaces, builds its root file system and becomes its PID 1.
 
-Run as a script (`python -I -S boot.py SPEC.json`) by the supervisor, before anything heavy is imported, so that a
-node's PID 1 stays small: standard library only. Prints the host's pid of the node's PID 1 and ends; the child lives
-on. The specification is `argosy.deploy.nodes.node.boot_spec`'s.
+The supervisor runs it as a script (`python -I -S boot.py SPEC.json`). It imports only the standard library, so that
+PID 1 stays small. It prints the host PID of the node's PID 1 and exits, leaving that child running. The specification
+comes from `argosy.deploy.nodes.node.boot_spec`.
 
-The root is an overlay of the host's root, and so are the host's other disks: a node reads the host's files, and what
-it writes is its own, on disk, and lives through a crash. /var is its own folder, /run and /tmp begin empty.
-/sys/fs/cgroup is mounted anew inside a cgroup namespace, so that the node's own group is the root there.
+The root and the host's other disks are overlays: a node reads the host's files, but its writes are private and
+survive a crash. /var is its own directory, and /run and /tmp start empty. /sys/fs/cgroup is remounted in a cgroup
+namespace whose root is the node's cgroup.
 
-A machine that joined is its node (`is_machine`): its root, processes and devices are the node's, and only what agent
-and containerd keep for themselves is mounted over it, where the machine does not see it.
+On a joined machine (`is_machine`), the node uses the machine's root, processes and devices. Only the kubelet's and
+containerd's own directories are mounted over them, invisibly to the host.
 """
 
 from __future__ import annotations
@@ -35,26 +35,27 @@ LARGE_TMPFS = "size=50%,nr_inodes=0,mode=755"
 SECURITYFS = "/sys/kernel/security"
 APPARMOR_PARSER = "/sbin/apparmor_parser"
 OWN_FOLDERS = ("lib/containerd", "lib/kubelet", "lib/cni", "lib/local-path", "log/pods", "log/containers")
-"""Below /var, of a node that is a machine."""
+"""The directories under /var that are private to the node on a joined machine."""
 OWN_RUNS = ("/run/containerd", "/run/cni", "/run/argosy")
-"""Its folders that begin empty."""
+"""The directories that start empty for the node on a joined machine."""
 SHARED_FOLDERS = ("lib", "log", "cache", "spool", "opt", "local", "tmp")
-"""Below /var, of which such a node has parts."""
+"""The directories under /var that such a node shares with the host, owning only some subdirectories."""
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
 Spec = dict[str, Any]
-"""What `argosy.deploy.nodes.node.boot_spec` wrote, as JSON:
+"""The JSON specification from `argosy.deploy.nodes.node.boot_spec`:
 
-`netns`: path of the node's network namespace; empty: the machine's own.
-`cgroups`: its group in every hierarchy, already with limits; `hierarchies`: how those are mounted for it;
-`unified`: version 2 alone.
-`folder`: what is the node's on the host; `var` in it outlives a boot, and so does what it wrote elsewhere.
-`is_machine`: the machine has joined and is the node.
-`disks`: mount points of the host's other disks; `binds`: (on the host, in the node, may be written).
-`covers`: folders that are the node's alone: (in the node, the host's whose files it has at first, or nothing).
-`files`: texts by path, written at each boot; `private`: those of them that only root reads.
-`hostname`, `init`, `environment`: of PID 1, whose program starts everything else.
+- `netns`: the path of the node's network namespace, or empty for the host's.
+- `cgroups`: the node's cgroup in every hierarchy, with its limits already set.
+- `hierarchies`, `unified`: how to mount the cgroups, and whether the host has only cgroup v2.
+- `folder`: the node's directory on the host, which keeps its /var and other writes across boots.
+- `is_machine`: whether the node is a joined machine.
+- `disks`: the mount points of the host's other disks.
+- `binds`: bind mounts as (host path, node path, writable).
+- `covers`: private directories as (node path, host directory with the initial contents, or empty).
+- `files`, `private`: the contents to write at each boot by path, and the paths that only root may read.
+- `hostname`, `init`, `environment`: the host name, command line and environment of PID 1.
 """
 
 
@@ -72,7 +73,7 @@ def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = 
 
 
 def bind(source: str, target: str, *, read_only: bool = False) -> None:
-    """Bind a folder or file, making the place for it."""
+    """Bind-mount a directory or file, creating the mount point."""
     if os.path.isdir(source):
         os.makedirs(target, exist_ok=True)
     else:
@@ -85,10 +86,7 @@ def bind(source: str, target: str, *, read_only: bool = False) -> None:
 
 
 def enter(spec: Spec) -> None:
-    """Join the node's network namespace and control groups; further namespaces are new.
-
-    Without a network namespace the node stays in the one of its starter: the machine's own network is its network.
-    """
+    """Join the node's cgroups and its network namespace, if it has one, and create its other namespaces."""
     if spec["netns"]:
         fd = os.open(spec["netns"], os.O_RDONLY | os.O_CLOEXEC)
         _check(_libc.setns(fd, CLONE_NEWNET), f"enter {spec['netns']}")
@@ -98,21 +96,21 @@ def enter(spec: Spec) -> None:
     flags = CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWCGROUP
     _check(_libc.unshare(flags if spec["is_machine"] else flags | CLONE_NEWPID | CLONE_NEWIPC), "unshare")
     if spec["unified"]:
-        # Version 2 hands no controller down from a group with processes: this one, which waits for the node to
-        # boot, and the node's PID 1 after it go on in a leaf. The namespace's root stays the node's own group.
+        # cgroup v2 cannot delegate controllers from a cgroup that has processes, so this process and the node's PID 1
+        # move to a leaf. The namespace's root remains the node's cgroup.
         for folder in spec["cgroups"]:
             os.makedirs(f"{folder}/init", exist_ok=True)
             join(f"{folder}/init")
 
 
 def join(group: str) -> None:
-    """Move this process into a control group."""
+    """Move this process into a cgroup."""
     with open(f"{group}/cgroup.procs", "w", encoding="ascii") as file:
         file.write("0")
 
 
 def mount_over(lower: str, own: str, target: str) -> None:
-    """Show `lower` at `target`; what is written there is kept in the folder `own`. Raises OSError."""
+    """Mount an overlay of `lower` at `target`, keeping its writes in the directory `own`. Raises OSError."""
     upper, work = f"{own}/upper", f"{own}/work"
     if not os.path.isdir(upper):
         found = os.stat(lower)
@@ -121,12 +119,12 @@ def mount_over(lower: str, own: str, target: str) -> None:
         os.chmod(upper, stat.S_IMODE(found.st_mode))
     os.makedirs(work, exist_ok=True)
     lower, upper, work = (re.sub(r"([\\,:])", r"\\\1", path) for path in (lower, upper, work))
-    # The processes of before may not have let go of it yet, which an index would mind.
+    # Turn off the index, which would reject directories that the previous boot's processes still hold.
     mount("overlay", target, "overlay", 0, f"lowerdir={lower},upperdir={upper},workdir={work},index=off")
 
 
 def mount_disk(path: str, own: str, target: str) -> None:
-    """The same for another disk of the host. Where that cannot be below an overlay, it is read-only."""
+    """Mount an overlay of another host disk, falling back to a read-only bind mount."""
     try:
         mount_over(path, own, target)
     except OSError as error:
@@ -135,7 +133,7 @@ def mount_disk(path: str, own: str, target: str) -> None:
 
 
 def cover(spec: Spec, kept: str, root: str) -> None:
-    """Mount the folders of `covers`, whose places are there, below `root`. `kept` has what is written."""
+    """Mount the directories of `covers` on existing mount points under `root`, keeping writes in `kept`."""
     for path, first in spec.get("covers", ()):
         own = f"{kept}/covers/{path.strip('/').replace('/', '-')}"
         os.makedirs(own, exist_ok=True)
@@ -154,8 +152,8 @@ def overwrite(path: str, text: str, mode: int) -> None:
 
 
 def forget_files(upper: str, note: str, files: Iterable[str], below: str = "") -> None:
-    """Remove what the last boot wrote and this one will not. `upper` keeps what is `below` that folder."""
-    # A full disk may have cut the last boot's note short.
+    """Remove the files that the last boot wrote and this one will not. `upper` is the overlay's layer for `below`."""
+    # A full disk may have truncated the last boot's list.
     with contextlib.suppress(FileNotFoundError, ValueError), open(note, encoding="utf-8") as file:
         for path in set(json.load(file)).difference(files):
             with contextlib.suppress(FileNotFoundError):
@@ -164,10 +162,10 @@ def forget_files(upper: str, note: str, files: Iterable[str], below: str = "") -
 
 
 def lay_root(spec: Spec) -> str:
-    """Build the node's root below `spec["folder"]`; gives its path."""
+    """Build the node's root under `spec["folder"]` and return its path."""
     mount("none", "/", flags=MS_REC | MS_PRIVATE)
     folder = str(spec["folder"])
-    # On the node's own disk, where it has one.
+    # Keep the writes under var, which is the node's own disk if it has one.
     root, kept = folder + "/root", folder + "/var/.root"
     os.makedirs(root, exist_ok=True)
     os.makedirs(kept, mode=0o700, exist_ok=True)
@@ -197,9 +195,9 @@ def lay_root(spec: Spec) -> str:
 
 
 def lay_on_machine(spec: Spec) -> None:
-    """Mount over the machine's own root what is the node's alone."""
+    """Mount the node's private directories over a joined machine's root."""
     mount("none", "/", flags=MS_REC | MS_SLAVE)
-    # Opened first: what is mounted here hides some of them.
+    # Open the sources first, because the mounts below hide some of them.
     binds = [(os.open(source, os.O_PATH), target, writable) for source, target, writable in spec["binds"]]
     own = f"{spec['folder']}/var"
     kept, made = f"{own}/.root", MountPoints(f"{spec['folder']}/{MountPoints.NOTE}")
@@ -215,7 +213,7 @@ def lay_on_machine(spec: Spec) -> None:
         made.make(path)
         mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, LARGE_TMPFS)
     for path, _ in spec.get("covers", ()):
-        if path.startswith("/etc/"):  # the node's own by now
+        if path.startswith("/etc/"):  # /etc is already the node's private overlay
             os.makedirs(path, exist_ok=True)
         else:
             made.make(path)
@@ -232,7 +230,7 @@ def lay_on_machine(spec: Spec) -> None:
 
 
 def own_folders(own: str) -> list[str]:
-    """What a node that is a machine has in its own /var: pods' folders, too, from the first release."""
+    """Return the directories in a joined node's private /var, including pod directories from the first release."""
     found = []
     for parent in sorted(os.listdir(own)):
         names = sorted(os.listdir(f"{own}/{parent}")) if parent in SHARED_FOLDERS else [""]
@@ -241,7 +239,7 @@ def own_folders(own: str) -> list[str]:
 
 
 class MountPoints:
-    """Folders that the machine lacked; they are noted, for `argosy.deploy.nodes.mount_leftovers` to remove."""
+    """Creates missing mount points on the host and records them for `argosy.deploy.nodes.mount_leftovers`."""
 
     NOTE = "mount-points.json"
 
@@ -252,7 +250,7 @@ class MountPoints:
             self._made = json.load(file)
 
     def make(self, path: str) -> None:
-        """Raises OSError."""
+        """Create a directory and its parents, recording those that were missing. Raises OSError."""
         missing = []
         while not os.path.isdir(path):
             missing.append(path)
@@ -265,7 +263,7 @@ class MountPoints:
 
 
 def mount_system(root: str, spec: Spec) -> None:
-    """/proc, /sys, /dev and the control groups, as a booted machine has them."""
+    """Mount /proc, /sys, /dev and the cgroups as on a booted machine."""
     mount("proc", root + "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC)
     mount("sysfs", root + "/sys", "sysfs", MS_NOSUID | MS_NODEV | MS_NOEXEC)
     # With securityfs, containerd confines every container, for which it needs the parser to load its default profile.
@@ -296,7 +294,7 @@ def mount_cgroups(groups: str, spec: Spec) -> None:
 
 
 def delegate(groups: str) -> None:
-    """Version 2: the node's groups get every controller that the node has."""
+    """Enable all of the node's cgroup v2 controllers for its child cgroups."""
     with open(f"{groups}/cgroup.controllers", encoding="ascii") as file:
         controllers = file.read().split()
     for controller in controllers:
@@ -305,7 +303,7 @@ def delegate(groups: str) -> None:
 
 
 def pivot(root: str) -> None:
-    """Make `root` the root; the old one goes."""
+    """Switch to `root` with pivot_root and detach the old root."""
     old = root + "/run/.old"  # On a tmpfs, so that it needs no disk space.
     os.mkdir(old)
     _check(_libc.pivot_root(root.encode(), old.encode()), "pivot_root")
@@ -315,13 +313,13 @@ def pivot(root: str) -> None:
 
 
 def become_init(spec: Spec) -> None:
-    """In the new pid namespace: everything but the program of the node's PID 1."""
-    # A signal that comes before PID 1 waits for it is kept: the kernel drops one that it neither blocks nor handles.
+    """Prepare this process to be the node's PID 1, doing everything except starting its program."""
+    # Block signals until PID 1 is ready, because the kernel drops those that it neither blocks nor handles.
     signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGTERM, signal.SIGINT, signal.SIGCHLD))
     os.setsid()
     root = ""
     if spec["is_machine"]:
-        # In the machine's own pid namespace nobody else waits for the node's orphans.
+        # In the host's PID namespace, this process must be a subreaper to reap the node's orphans.
         _check(_libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl")
         lay_on_machine(spec)
     else:
@@ -335,14 +333,14 @@ def become_init(spec: Spec) -> None:
         overwrite(target, text, 0o600 if path in spec.get("private", ()) else 0o644)
     if root:
         pivot(root)
-    # What the node mounts is seen by its containers.
+    # Shared propagation lets containers see the node's mounts.
     mount("none", "/", flags=MS_REC | MS_SHARED)
     name = spec["hostname"].encode()
     _check(_libc.sethostname(name, len(name)), "sethostname")
 
 
 def main(path: str, *, execute: bool = True) -> list[str] | None:
-    """Returns when the node has booted; without `execute` also in its PID 1, with the command line of that."""
+    """Boot the node and return None. Without `execute`, also return in PID 1, with the command line to run."""
     with open(path, encoding="utf-8") as file:
         spec: Spec = json.load(file)
     enter(spec)
@@ -354,7 +352,7 @@ def main(path: str, *, execute: bool = True) -> list[str] | None:
         os.dup2(null, 0)
         os.close(null)
         try:
-            # Whoever started this waits for the end of its standard output: the log takes its place.
+            # The caller waits for stdout to close, so replace it with the log.
             os.dup2(2, 1)
             become_init(spec)
             if execute:
