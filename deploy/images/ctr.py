@@ -22,7 +22,7 @@ _UNAVAILABLE: Final = re.compile(
     r"|error reading from server|transport is closing|not initialized",
     re.IGNORECASE,
 )
-"""What ctr prints when containerd is slow or restarting, as opposed to when the archive is bad."""
+"""Matches ctr's errors for a slow or restarting containerd, as opposed to a bad archive."""
 
 
 class CtrError(UserError):

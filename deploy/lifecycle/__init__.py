@@ -1,1 +1,1 @@
-"""What the commands do to a cluster: `launch` starts, changes and ends it; the rest is called like its subject."""
+"""The operations that commands perform on a cluster. `launch` starts, reconfigures and stops it."""

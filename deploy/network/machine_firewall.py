@@ -1,4 +1,4 @@
-"""What a control plane or a node in this machine's network needs from the machine's own firewall.
+"""Checks that the host's firewall allows the traffic of a control plane or node on the host's network.
 
 Argosy accepts its pods' traffic itself where iptables lets it (`argosy.pod_network.firewall.accept_rules`). Opening
 ports to other machines, and changing firewalld or other nftables tables, is left to the administrator.

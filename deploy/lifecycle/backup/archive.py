@@ -25,7 +25,7 @@ FORMAT: Final = 2
 ABOUT: Final = "backup.json"
 CONFIGURATION: Final = "cluster.json"
 STORE: Final = "store.db"
-"""What `etcdctl snapshot save` would have written."""
+"""The etcd snapshot, as `etcdctl snapshot save` would write it."""
 
 
 class About(msgspec.Struct):

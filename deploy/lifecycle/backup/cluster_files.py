@@ -30,7 +30,7 @@ _STATIC_PODS: Final = "manifests"
 _NOT_SAVED: Final = re.compile(
     r"nodes/[^/]+/var/(lib/containerd|lib/cni|log/pods|log/containers|\.root/((disks|covers)/[^/]+/|etc/)?work)"
 )
-"""What belongs to a node's running containers and mounts, and overlayfs' scratch directories."""
+"""Matches the files of a node's running containers and mounts, and overlayfs' scratch directories."""
 _IN_NODES: Final = ("agent", "proxy")
 """Processes whose flags name paths inside a node, which does not see the state directory."""
 

@@ -46,7 +46,7 @@ class Record:
     subject: str = ""
     """The node, etcd member or add-on that it changes. A later change of the same subject replaces the record."""
     details: dict[str, Any] = field(default_factory=dict)
-    """What the next run needs and cannot read from the cluster."""
+    """The data that the next run needs and cannot read from the cluster."""
     pid: int = 0
     ticks: int = 0
     """The process that makes the change, and its start time."""

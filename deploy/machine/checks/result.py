@@ -10,7 +10,7 @@ from argosy.deploy.machine import packages
 
 @dataclass(frozen=True)
 class Plan:
-    """What the host is to run."""
+    """The kind of cluster that the host is checked for."""
 
     nodes: bool = True
     """False for a control plane without nodes."""
