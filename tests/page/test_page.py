@@ -55,7 +55,7 @@ def at(page: Page, t: float) -> None:
 
 
 @pytest.mark.parametrize("width", WIDTHS)
-def test_it_opens_at_the_failure_with_the_cause_first(browser: Browser, url: str, width: int) -> None:
+def test_ui_opens_at_the_failure_with_the_cause_first(browser: Browser, url: str, width: int) -> None:
     with opened(browser, url, width) as page:
         at(page, 8)
         cause = page.get_by_role("article").first
@@ -67,7 +67,7 @@ def test_it_opens_at_the_failure_with_the_cause_first(browser: Browser, url: str
         expect(inspector(page).locator("li[aria-current=true]")).to_contain_text("unknown mode")
 
 
-def test_an_object_at_any_moment_with_the_difference_and_its_author(browser: Browser, url: str) -> None:
+def test_inspector_shows_an_objects_diff_and_author_at_any_time(browser: Browser, url: str) -> None:
     with opened(browser, f"{url}#t=4.5&object=configmaps/default/settings") as page:
         shown = inspector(page)
         expect(shown).to_contain_text("Changed at 4.00 s by tuner")
@@ -82,9 +82,7 @@ def test_an_object_at_any_moment_with_the_difference_and_its_author(browser: Bro
         expect(shown).to_contain_text("Does not exist")
 
 
-def test_the_yaml_reads_back_as_the_object_and_what_changed_leads_to_the_next(
-    browser: Browser, tmp_path: Path
-) -> None:
+def test_yaml_view_round_trips_and_its_diff_gives_the_next_version(browser: Browser, tmp_path: Path) -> None:
     run = Run()
     odd = [
         "",
@@ -111,7 +109,7 @@ def test_the_yaml_reads_back_as_the_object_and_what_changed_leads_to_the_next(
             assert yaml.safe_load("\n".join(page.locator(f".code:not({left_out})").all_text_contents())) == version
 
 
-def test_time_is_dragged_played_and_zoomed(browser: Browser, url: str) -> None:
+def test_timeline_is_dragged_played_and_zoomed(browser: Browser, url: str) -> None:
     with opened(browser, url) as page:
         box = slider(page).bounding_box()
         page.mouse.move(box["x"] + box["width"] * 0.7, box["y"] + 8)
@@ -129,7 +127,7 @@ def test_time_is_dragged_played_and_zoomed(browser: Browser, url: str) -> None:
         expect(page.get_by_role("button", name="Play")).to_be_visible()
 
 
-def test_a_link_keeps_place_and_time_and_back_goes_back(browser: Browser, url: str) -> None:
+def test_links_and_back_button_restore_view_and_time(browser: Browser, url: str) -> None:
     with opened(browser, f"{url}#view=overview", permissions=["clipboard-read", "clipboard-write"]) as page:
         changes = view(page, "Changes")
         changes.get_by_role("button", name="4.00 s").click()
@@ -146,14 +144,14 @@ def test_a_link_keeps_place_and_time_and_back_goes_back(browser: Browser, url: s
         expect(inspector(page)).to_contain_text("by tuner")
 
 
-def test_a_link_that_means_nothing_opens_the_end(browser: Browser, url: str) -> None:
+def test_invalid_link_opens_the_end_of_the_recording(browser: Browser, url: str) -> None:
     with opened(browser, f"{url}#t=soon&view=none&object=pods/gone&tab=%") as page:
         at(page, 10)
         expect(page.get_by_role("tabpanel", name="Overview")).to_contain_text("node-1")
 
 
 @pytest.mark.parametrize("width", WIDTHS)
-def test_by_keyboard_alone(browser: Browser, url: str, width: int) -> None:
+def test_keyboard_navigation(browser: Browser, url: str, width: int) -> None:
     with opened(browser, f"{url}#view=overview", width) as page:
         keys, pod = page.keyboard, page.get_by_role("button", name="Pod shop, CrashLoopBackOff").first
         for _ in range(40):
@@ -175,7 +173,7 @@ def test_by_keyboard_alone(browser: Browser, url: str, width: int) -> None:
         at(page, 8.9)
 
 
-def test_light_and_dark_follow_the_system_and_the_reader(browser: Browser, url: str) -> None:
+def test_theme_follows_the_system_and_the_toggle(browser: Browser, url: str) -> None:
     light, dark = "rgb(246, 247, 249)", "rgb(18, 21, 27)"
     with opened(browser, url, color_scheme="dark") as page:
         expect(page.locator("body")).to_have_css("background-color", dark)
@@ -183,7 +181,7 @@ def test_light_and_dark_follow_the_system_and_the_reader(browser: Browser, url: 
         expect(page.locator("body")).to_have_css("background-color", light)
 
 
-def test_users_text_stays_text(browser: Browser, tmp_path: Path) -> None:
+def test_markup_in_recorded_data_is_escaped(browser: Browser, tmp_path: Path) -> None:
     run = Run(MARKUP)
     run.add(0, "step", id=1, state="begun", name=MARKUP)
     pod = run.pod(1, MARKUP, metadata={"labels": {MARKUP: MARKUP}})
@@ -202,7 +200,7 @@ def test_users_text_stays_text(browser: Browser, tmp_path: Path) -> None:
         expect(page.locator("img")).to_have_count(0)
 
 
-def test_its_policy_lets_a_recordings_page_ask_nobody(browser: Browser, url: str) -> None:
+def test_content_security_policy_blocks_network_requests(browser: Browser, url: str) -> None:
     with browser.new_context() as context:
         page = context.new_page()
         page.goto(url)
@@ -213,7 +211,7 @@ def test_its_policy_lets_a_recordings_page_ask_nobody(browser: Browser, url: str
         assert page.evaluate(refused) == "connect-src"
 
 
-def test_many_nodes_are_a_map_that_opens_by_mouse_and_by_keys(browser: Browser, tmp_path: Path) -> None:
+def test_large_cluster_node_map_works_by_mouse_and_keyboard(browser: Browser, tmp_path: Path) -> None:
     with opened(browser, url_of(large(20, 100), tmp_path)) as page:
         expect(page.get_by_role("main")).to_contain_text("1 node NotReady19 nodes Ready1 pod CrashLoopBackOff")
         tiles = page.get_by_role("application", name="Map of 20 nodes")
@@ -224,13 +222,13 @@ def test_many_nodes_are_a_map_that_opens_by_mouse_and_by_keys(browser: Browser, 
         expect(inspector(page).get_by_role("heading", level=2)).to_have_text("Node node-1")
 
 
-def test_a_recording_that_ends_with_its_first_line(browser: Browser, tmp_path: Path) -> None:
+def test_empty_recording_shows_empty_views(browser: Browser, tmp_path: Path) -> None:
     with opened(browser, url_of(Run(), tmp_path)) as page:
         for name in ("Objects", "Changes", "Events", "Logs", "Overview"):
             expect(view(page, name)).to_contain_text("No ")
 
 
-def test_argosy_ui_serves_a_file_to_who_has_the_token(browser: Browser, tmp_path: Path) -> None:
+def test_argosy_ui_serves_a_recording_with_a_token(browser: Browser, tmp_path: Path) -> None:
     file.write(tmp_path / "run.jsonl.gz", crash().lines)
     with argosy_ui(str(tmp_path / "run.jsonl.gz")) as address:
         with opened(browser, address) as page:

@@ -22,12 +22,12 @@ def lost(*items: Item) -> list[str]:
     return said
 
 
-def test_what_is_there_as_was_said_is_well() -> None:
+def test_write_stored_as_acknowledged_is_not_reported_lost() -> None:
     claim = Item.make(b"/registry/ranges/nodeports", b"{}", 7, 7, 1, 0)
     assert lost(claim, Item.make(KEY, STORED, 7, 7, 1, 0)) == []
     assert lost(Item.tombstone(KEY, 7)) == []
 
 
-def test_what_is_not_there_or_other_is_lost() -> None:
+def test_missing_or_altered_write_is_reported_lost() -> None:
     assert "lost at 7" in lost()[0]
     assert "lost at 7" in lost(Item.make(KEY, STORED.replace(b'"1"', b'"2"'), 7, 7, 1, 0))[0]

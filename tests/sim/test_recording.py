@@ -14,7 +14,7 @@ from tests.sim.trace import Trace
 SEED = 17
 
 
-def test_the_same_course_and_no_gap_while_one_of_two_servers_runs(tmp_path: Path) -> None:
+def test_recording_leaves_the_run_unchanged_and_has_no_gap_on_failover(tmp_path: Path) -> None:
     recording, kinds = Recording(str(tmp_path / "parts"), SEED), (faults.api_crash,)
     outcome = play(SEED, Trace(recording=recording), kinds, only_faults=1)
     assert outcome == play(SEED, Trace(), kinds, only_faults=1)

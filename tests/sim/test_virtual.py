@@ -33,7 +33,7 @@ def test_threads_are_refused() -> None:
         virtual.run(main())
 
 
-def test_a_thread_of_ones_own_is_refused_too() -> None:
+def test_starting_a_thread_directly_is_refused() -> None:
     """It would race the clock, and win or lose by the machine's speed."""
 
     async def main() -> None:

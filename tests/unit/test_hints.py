@@ -58,12 +58,12 @@ def unnamed(source: str) -> list[str]:
     return [advice[0] for advice in found if not NAMED.search(advice["rest"])]
 
 
-def test_advice_is_found() -> None:
+def test_scanner_finds_hints_without_a_cluster_name() -> None:
     assert unnamed('print(f"`argosy chaos heal {id}` heals {which(name)}")') == ["argosy chaos heal {id}"]
     assert unnamed('"""`argosy down`"""\nprint(f"`{own_name()} down{places.which(name)}`")') == []
 
 
-def test_every_advice_names_its_cluster() -> None:
+def test_every_command_hint_names_its_cluster() -> None:
     """`argosy.base.places.which` gives what is to be added."""
     files = [file for folder in ("argosy", "deploy", "etcd") for file in (ROOT / folder).rglob("*.py")]
     found = {str(file.relative_to(ROOT)): unnamed(file.read_text(encoding="utf-8")) for file in files}

@@ -53,7 +53,7 @@ assert threading.active_count() == 1, threading.enumerate()
 """
 
 
-def test_what_one_process_loads_does_no_harm_to_those_forked_beside_it() -> None:
+def test_modules_preloaded_together_do_not_conflict() -> None:
     packages = [name for name in LOADS if name not in ("argosy.deploy.supervisor", "argosy.cli")]
     done = subprocess.run([sys.executable, "-c", TOGETHER, *packages], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr

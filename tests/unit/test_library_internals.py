@@ -53,7 +53,7 @@ INTERNALS = {
 
 
 @pytest.mark.parametrize("name", [name for names in INTERNALS.values() for name in names])
-def test_the_name_exists(name: str) -> None:
+def test_library_internal_still_exists(name: str) -> None:
     pkgutil.resolve_name(name)
 
 

@@ -91,7 +91,7 @@ def python(folder: Path, *arguments: str, **environment: str) -> subprocess.Comp
 
 
 @pytest.mark.parametrize("as_folders", [False, True], ids=["files", "folders"])
-def test_a_projects_own_modules_stay_its_own(tmp_path: Path, as_folders: bool) -> None:
+def test_projects_own_modules_are_not_shadowed(tmp_path: Path, as_folders: bool) -> None:
     (tmp_path / "test_mine.py").write_text(TESTS)
     for name in FORMER:
         if as_folders:
@@ -102,7 +102,7 @@ def test_a_projects_own_modules_stay_its_own(tmp_path: Path, as_folders: bool) -
 
 
 @pytest.mark.parametrize("name", former_names.MODULES)
-def test_a_former_name_is_the_module_of_today_and_warns(name: str, tmp_path: Path) -> None:
+def test_former_module_name_is_an_alias_and_warns(name: str, tmp_path: Path) -> None:
     program = f"import argosy.{name}, {name}\nassert {name} is argosy.{name}, {name}"
     done = python(tmp_path, "-c", program)
     assert done.returncode == 0, done.stderr
@@ -110,7 +110,7 @@ def test_a_former_name_is_the_module_of_today_and_warns(name: str, tmp_path: Pat
 
 
 @pytest.mark.parametrize("module", DOCUMENTED)
-def test_a_documented_name_is_where_it_was(module: str) -> None:
+def test_documented_name_is_still_importable_with_its_parameters(module: str) -> None:
     for name, arguments in re.findall(r"([\w.]+)(?:\((.*?)\))?", DOCUMENTED[module]):
         found: Any = importlib.import_module(module)
         for part in name.split("."):
@@ -120,7 +120,7 @@ def test_a_documented_name_is_where_it_was(module: str) -> None:
             assert set(arguments.split(", ")) <= set(inspect.signature(call).parameters), name
 
 
-def test_the_former_module_of_errors_has_the_same() -> None:
+def test_former_status_module_exports_the_same_errors() -> None:
     """An `except` of one catches what is raised as the other."""
     from argosy.objects import errors, status
 
@@ -136,13 +136,13 @@ def test_a_folder_without_init_wins_over_a_former_name(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["etcd", "node_agent", "deploy.other", "control_plane.apiserver"])
-def test_nothing_else_is_there(name: str, tmp_path: Path) -> None:
+def test_other_top_level_names_are_not_importable(name: str, tmp_path: Path) -> None:
     """Libraries ask whether python-etcd is there by importing it."""
     assert "ModuleNotFoundError" in python(tmp_path, "-c", f"import {name}").stderr
 
 
 @pytest.mark.parametrize("name", ["etcd", "node_agent.proxy", "control_plane.apiserver", "deploy.supervisor"])
-def test_a_supervisor_of_before_starts_its_processes(name: str, tmp_path: Path) -> None:
+def test_former_entry_points_still_run_and_warn(name: str, tmp_path: Path) -> None:
     done = python(tmp_path, "-m", name, "--help")
     assert done.stdout.startswith("usage: ") and "--log-file" in done.stdout
     assert f"python -m {name} is now python -m argosy.{name}" in done.stderr

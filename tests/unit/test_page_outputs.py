@@ -37,6 +37,6 @@ def test_examples_need_no_clone(page: Path) -> None:
 
 
 @pytest.mark.parametrize("name", LEEWAY)
-def test_no_leeway_is_left_over(name: str) -> None:
+def test_every_output_tolerance_pattern_is_used(name: str) -> None:
     lines = [line for page in PAGES if page.stem == name for step in steps_of(page) for line in step.shown]
     assert not [pattern for pattern in LEEWAY[name] if not any(re.search(pattern, line) for line in lines)]

@@ -31,7 +31,7 @@ def is_module(name: str) -> bool:
 
 
 @pytest.mark.parametrize(("names", "is_there"), [(FILE, lambda path: (ROOT / path).exists()), (MODULE, is_module)])
-def test_what_is_named_exists(names: re.Pattern[str], is_there) -> None:
+def test_paths_and_modules_named_in_prose_exist(names: re.Pattern[str], is_there) -> None:
     found = [
         (file, name) for file, text in texts("*.md", "*.py", "*.toml", "Makefile") for name in names.findall(text)
     ]
@@ -50,7 +50,7 @@ def test_links_lead_somewhere() -> None:
 @pytest.mark.parametrize(
     ("file", "name"), [("autoscaling.md", "metrics-adapter.yaml"), ("event-scaling.md", "scaled-object.yaml")]
 )
-def test_the_autoscaling_pages_show_their_examples_to_the_letter(file: str, name: str) -> None:
+def test_autoscaling_pages_quote_their_examples_exactly(file: str, name: str) -> None:
     page = (ROOT / "docs" / "kubernetes" / file).read_text(encoding="utf-8")
     _, _, after = page.partition(f"`examples/{name}`")
     shown = after.partition("```yaml\n")[2].partition("```")[0]

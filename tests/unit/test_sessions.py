@@ -56,7 +56,7 @@ def run_sessions(*arguments, **sessions) -> subprocess.CompletedProcess[str]:
 ONCE = "assert tried.exists() or tried.touch()"
 
 
-def test_what_failed_by_chance_is_tried_again_and_named(tmp_path: Path) -> None:
+def test_flaky_test_is_retried_and_reported(tmp_path: Path) -> None:
     done = run_sessions(tmp_path, shaky=["pass", ONCE], bad=["assert 1 == 2"])
     assert done.returncode == 1
     unsteady = [line for line in done.stdout.splitlines() if "UNSTEADY" in line]
@@ -64,19 +64,19 @@ def test_what_failed_by_chance_is_tried_again_and_named(tmp_path: Path) -> None:
     assert done.stdout.endswith("  bad | FAILED test_bad.py::test_0\nshaky | passed\n  bad | failed, exit code 1\n")
 
 
-def test_many_failures_are_no_chance(tmp_path: Path) -> None:
+def test_many_failures_are_not_treated_as_flaky(tmp_path: Path) -> None:
     done = run_sessions(tmp_path, shaky=[ONCE] * 4)
     assert done.returncode == 1
     assert "UNSTEADY" not in done.stdout
 
 
-def test_a_check_that_fails_fails_the_whole(tmp_path: Path) -> None:
+def test_failing_check_fails_the_run(tmp_path: Path) -> None:
     done = run_sessions(tmp_path, ("sh", "-c", "echo wrong; exit 2"), good=["pass"])
     assert done.returncode == 1
     assert "check | wrong\n" in done.stdout and "check | failed, exit code 2\n" in done.stdout
 
 
-def test_it_stops_though_a_script_runs_it_in_the_background(tmp_path: Path) -> None:
+def test_runner_can_be_stopped_when_started_in_the_background(tmp_path: Path) -> None:
     """Such a process ignores the signal by which sessions are stopped, and so do those that it starts."""
     command = line(tmp_path, long=["tried.touch(); __import__('threading').Event().wait()"])
     ignoring = ("sh", "-c", 'trap "" INT; exec "$@"', "sh")

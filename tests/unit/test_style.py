@@ -27,7 +27,7 @@ def _is_table(path: Path) -> bool:
 
 
 @pytest.mark.parametrize("path", SOURCES, ids=lambda path: str(path.relative_to(ROOT)))
-def test_file_is_readable_alone(path: Path) -> None:
+def test_module_has_a_docstring_and_respects_length_limits(path: Path) -> None:
     text = path.read_text(encoding="utf-8")
     if not text.strip():
         return
@@ -40,7 +40,7 @@ def test_file_is_readable_alone(path: Path) -> None:
             assert length <= MAX_FUNCTION_LINES, f"{node.name} has {length} lines"
 
 
-def test_no_folder_is_a_heap() -> None:
+def test_no_directory_has_too_many_modules() -> None:
     """A stranger looks through a folder by names alone."""
     modules = Counter(path.parent.relative_to(ROOT) for path in SOURCES if path.name != "__init__.py")
     assert not {folder: count for folder, count in modules.items() if count > MAX_MODULES}

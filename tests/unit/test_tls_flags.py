@@ -70,7 +70,7 @@ def parse(process: str, given: str) -> object:
 
 
 @pytest.mark.parametrize(("process", "given", "told"), HALVES)
-def test_half_a_set_is_refused_by_name(
+def test_incomplete_tls_flags_are_rejected_by_name(
     process: str, given: str, told: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as ended:
@@ -88,7 +88,7 @@ def test_half_a_set_is_refused_by_name(
         ("argosy.control_plane.apiserver", "etcd-ca"),
     ],
 )
-def test_what_means_something_is_taken(process: str, given: str) -> None:
+def test_valid_tls_flag_combinations_are_accepted(process: str, given: str) -> None:
     parse(process, given)
 
 
@@ -100,12 +100,12 @@ def test_no_certificate_or_key_is_taken_alone(process: str) -> None:
             assert item.metadata["needs"], f"--{item.name} has no word on what it needs"
 
 
-def test_files_for_an_etcd_that_is_not_named_are_refused() -> None:
+def test_etcd_tls_files_without_etcd_servers_are_rejected() -> None:
     with pytest.raises(ConfigError, match="are for https://"):
         external_store.check([], external_store.Files(ca="ca.crt"), uplink=True)
 
 
-def test_a_store_without_client_authority_serves_tls_to_everybody_and_no_plain_text(tmp_path: Path) -> None:
+def test_etcd_without_a_client_ca_serves_only_tls_to_any_client(tmp_path: Path) -> None:
     authority = Authority.create("test", real_host())
     authority.issue("m1", hosts=["127.0.0.1"], server=True).write(str(tmp_path / "m1"))
     client, peer = free_ports(2)

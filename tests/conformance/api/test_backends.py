@@ -109,7 +109,7 @@ async def test_every_read_sees_every_write_before_it(api) -> None:
 
 
 @scene("on_store")
-async def test_reads_do_not_wait_for_ever_behind_foreign_keys(api) -> None:
+async def test_list_does_not_hang_after_writes_to_unrelated_keys(api) -> None:
     for number in range(5):
         request = pb.TxnRequest()
         put = request.success.add().request_put
@@ -173,7 +173,7 @@ async def test_events_are_put_under_a_lease(api) -> None:
 
 
 @scene("on_store")
-async def test_addresses_are_claimed_once(api) -> None:
+async def test_concurrent_services_cannot_allocate_the_same_cluster_ip(api) -> None:
     services = api.client.resource("", "v1", "services")
 
     def service(name):

@@ -62,7 +62,7 @@ class Etcd:
 
 
 @scene(real_time, within_s=120)
-async def test_calls_go_on_when_the_first_member_of_an_etcd_is_gone(*, tmp_path: Path) -> None:
+async def test_client_fails_over_when_the_first_etcd_member_is_gone(*, tmp_path: Path) -> None:
     etcd, file = Etcd(tmp_path), EndpointsFile(str(tmp_path / "endpoints"))
     first = etcd.start("a", f"http://127.0.0.1:{free_ports(1)[0]}", {})
     client = EtcdClient(Http2Network(), [first])

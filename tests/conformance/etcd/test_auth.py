@@ -95,7 +95,7 @@ async def test_users_and_roles_are_managed(api: Api) -> None:
 
 
 @scene("store.run")
-async def test_requests_need_a_user_who_may(api: Api, *, store: Backend) -> None:
+async def test_requests_require_an_authorized_user(api: Api, *, store: Backend) -> None:
     await api.put(b"r1", b"v")
     async with users(api) as root:
         assert await refused(api.put(b"w1")) == NOBODY
@@ -134,7 +134,7 @@ async def test_requests_need_a_user_who_may(api: Api, *, store: Backend) -> None
 
 
 @scene("store.run")
-async def test_the_store_tells_of_itself_to_its_users(api: Api, *, store: Backend) -> None:
+async def test_status_and_maintenance_calls_require_authentication(api: Api, *, store: Backend) -> None:
     if store.name == "etcd":
         return  # Debian's tells everybody, newer ones do not
     async with users(api):
@@ -196,7 +196,7 @@ async def test_a_lease_needs_permission_for_its_keys(api: Api, *, store: Backend
 
 
 @scene("store.run")
-async def test_a_token_ends_with_its_password(api: Api) -> None:
+async def test_password_change_invalidates_tokens(api: Api) -> None:
     async with users(api) as root:
         ann = await login(api, "ann", "pass")
         api.token = root
@@ -209,7 +209,7 @@ async def test_a_token_ends_with_its_password(api: Api) -> None:
 
 
 @scene("store.run")
-async def test_no_password_lets_nobody_in(api: Api, *, store: Backend) -> None:
+async def test_empty_password_cannot_log_in(api: Api, *, store: Backend) -> None:
     if store.name == "etcd":
         return  # Debian's lets them in who give none, newer ones do not
     async with users(api) as root:
@@ -219,7 +219,7 @@ async def test_no_password_lets_nobody_in(api: Api, *, store: Backend) -> None:
 
 
 @scene("store.run")
-async def test_a_token_counts_at_every_member_at_once(api: Api) -> None:
+async def test_new_token_is_valid_on_every_member_immediately(api: Api) -> None:
     async with users(api):
         for number in range(6):
             api.token = await login(api, "ann", "pass")
@@ -232,7 +232,7 @@ async def test_a_token_counts_at_every_member_at_once(api: Api) -> None:
 
 
 @scene("store.run")
-async def test_no_way_leads_round_a_permission(api: Api, *, store: Backend) -> None:
+async def test_txn_and_watch_cannot_bypass_permissions(api: Api, *, store: Backend) -> None:
     if store.name == "etcd":
         return  # Debian's has these ways, newer ones do not
     async with users(api) as root:

@@ -159,7 +159,7 @@ def test_nothing_acknowledged_is_lost_when_the_power_goes(members: Callable[...,
 
 
 @scene(real_time, within_s=60)
-async def test_the_test_above_notices_a_missing_sync(*, members: Callable[..., Members]) -> None:
+async def test_power_loss_harness_detects_a_missing_fsync(*, members: Callable[..., Members]) -> None:
     cluster = members(1)
     network = GrpcNetwork()
     cluster.start("m0", record=True, lies=True)
@@ -304,7 +304,9 @@ def test_two_processes_do_not_share_a_directory(members: Callable[..., Members])
 
 
 @scene(real_time, within_s=120)
-async def test_a_member_without_its_disk_ends_and_says_why(*, members: Callable[..., Members]) -> None:
+async def test_member_that_lost_its_data_directory_exits_with_an_explanation(
+    *, members: Callable[..., Members]
+) -> None:
     """Only a member that missed the writes could tell it, and does."""
     cluster = members(3)
     keys = {b"k%d" % number: b"v" for number in range(5)}

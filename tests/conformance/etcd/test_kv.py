@@ -333,7 +333,7 @@ async def test_many_keys(api: Api) -> None:
 
 @pytest.mark.parametrize("method", ["Maintenance/Downgrade"])
 @scene("store.run")
-async def test_unsupported_services_say_so(api: Api, *, store: Backend, method: str) -> None:
+async def test_unsupported_services_return_unimplemented(api: Api, *, store: Backend, method: str) -> None:
     if store.name == "etcd":
         pytest.skip("etcd has it")
     code, message = await refused(api.channel().unary(f"/etcdserverpb.{method}", b"", timeout_s=20))

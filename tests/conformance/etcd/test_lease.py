@@ -33,7 +33,7 @@ async def keep_alive(api: Api, lease: int) -> pb.LeaseKeepAliveResponse:
 
 
 @scene("store.run")
-async def test_a_lease_takes_its_keys_along(api: Api) -> None:
+async def test_revoking_a_lease_deletes_its_keys(api: Api) -> None:
     granted = await grant(api, 100)
     assert granted.ID > 0 and granted.TTL == 100 and not granted.error
     for key in (b"b", b"a"):
@@ -63,7 +63,7 @@ async def test_a_lease_takes_its_keys_along(api: Api) -> None:
 
 
 @scene("store.run")
-async def test_own_ids_and_limits(api: Api) -> None:
+async def test_client_chosen_lease_ids_and_ttl_limits(api: Api) -> None:
     lease = 4_000_000 + int(api.prefix.strip(b"/"))
     made = await grant(api, 50, lease)
     assert lease == made.ID
@@ -183,7 +183,7 @@ async def test_alarms(api: Api, *, store: Backend) -> None:
 
 
 @scene("store.run")
-async def test_an_alarm_that_nobody_knows_is_refused(api: Api, *, store: Backend) -> None:
+async def test_unknown_alarm_is_rejected(api: Api, *, store: Backend) -> None:
     if store.name == "etcd":
         return  # it panics
     for asked in ({"action": 1, "alarm": 9}, {"action": 9, "alarm": 1}):
@@ -195,7 +195,7 @@ async def test_an_alarm_that_nobody_knows_is_refused(api: Api, *, store: Backend
 
 
 @scene("store.run")
-async def test_leadership_goes_to_members_only(api: Api) -> None:
+async def test_move_leader_rejects_a_non_member(api: Api) -> None:
     refusal = await refused(
         api.call("Maintenance/MoveLeader", pb.MoveLeaderRequest(targetID=5), pb.MoveLeaderResponse)
     )

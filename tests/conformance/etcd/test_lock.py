@@ -28,7 +28,7 @@ async def waiting(api: Api, count: int) -> None:
 
 
 @scene("store.run")
-async def test_a_lock_is_held_by_one_after_the_other(api: Api) -> None:
+async def test_lock_is_granted_in_request_order(api: Api) -> None:
     leases = [(await grant(api, 60)).ID for _ in range(4)]
     first = await lock(api, leases[0])
     assert first == api.prefix + b"lock/%x" % leases[0]

@@ -90,7 +90,7 @@ def write(members: Members, at: dict[str, None], done: threading.Event, written:
         written.append(number)
 
 
-def test_from_one_to_three_and_to_another_one_while_it_is_written_to(members: Members) -> None:
+def test_membership_changes_under_load_lose_no_writes(members: Members) -> None:
     members.start("a", "--name", "a", "--listen-peer", f"127.0.0.1:{free_ports(1)[0]}")
     at, done, written = {"a": None}, threading.Event(), []
     writer = threading.Thread(target=write, args=(members, at, done, written))
@@ -111,7 +111,7 @@ def test_from_one_to_three_and_to_another_one_while_it_is_written_to(members: Me
     assert len(members.ctl("member", "list", at="c").splitlines()) == 1
 
 
-def test_a_member_that_nobody_added_is_told(members: Members) -> None:
+def test_member_that_was_not_added_logs_that_it_is_waiting(members: Members) -> None:
     peers = free_ports(2)
     members.start("a", "--name", "a", "--listen-peer", f"127.0.0.1:{peers[0]}")
     arguments = ["--name", "b", "--data-dir", str(members.folder / "b"), "--listen-client", "127.0.0.1:0"]

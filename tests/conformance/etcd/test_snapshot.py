@@ -108,7 +108,7 @@ def restore(file: Path, folder: Path) -> None:
     )
 
 
-def test_a_store_moves_out_and_in_again(tmp_path: Path) -> None:
+def test_snapshot_round_trips_through_upstream_etcd(tmp_path: Path) -> None:
     with running(lambda folder: backends.our_members(folder, 3), tmp_path / "ours") as store:
         store.run(fill)
         before = content(store)
@@ -125,7 +125,7 @@ def test_a_store_moves_out_and_in_again(tmp_path: Path) -> None:
         assert content(store) == after
 
 
-def test_what_only_users_may_read_stays_so(tmp_path: Path) -> None:
+def test_snapshot_restore_preserves_authentication(tmp_path: Path) -> None:
     root = ("--user", "root:secret")
     file = tmp_path / "out.db"
     with running(lambda folder: backends.our_members(folder, 1), tmp_path / "ours") as store:

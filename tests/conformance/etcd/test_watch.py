@@ -108,7 +108,7 @@ async def test_cancel(api: Api) -> None:
 
 
 @scene("store.run")
-async def test_ids_of_the_client(api: Api) -> None:
+async def test_client_chosen_watch_ids(api: Api) -> None:
     async with api.watch() as stream:
         created = await stream.create(Create(key=api.prefix + b"k", watch_id=77))
         assert created.watch_id == 77 and created.created and not created.canceled

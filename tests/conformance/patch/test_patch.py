@@ -70,7 +70,7 @@ def _at(obj: Any, path: str) -> Any:
 
 @pytest.mark.parametrize("backend", [argosy, pytest.param(kubectl, marks=pytest.mark.peer)], ids=lambda b: b.__name__)
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case["name"])
-def test_case(case: Obj, backend: Backend, tmp_path: Path) -> None:
+def test_patch_case_gives_the_expected_result(case: Obj, backend: Backend, tmp_path: Path) -> None:
     result = backend(case, tmp_path)
     if case.get("refused"):
         assert result is None

@@ -95,7 +95,7 @@ def config_map(name: str = "m", **rest: object) -> dict:
         ("GET", PODS + "/missing", b"", 404, "NotFound", 'pods "missing" not found'),
     ],
 )  # fmt: skip  # a table reads best in lines
-def test_refused_as_kubernetes_refuses(
+def test_bad_request_gets_the_same_status_as_upstream(
     raw: Raw, method: str, path: str, body: object, code: int, reason: str, message: str
 ) -> None:
     data = body if isinstance(body, bytes) else json.dumps(body).encode()
@@ -134,5 +134,5 @@ def test_forged_token(raw: Raw) -> None:
         assert (status, answer["reason"]) == (401, "Unauthorized")
 
 
-def test_the_server_lives(cluster: Cluster) -> None:
+def test_server_is_still_ready_after_bad_input(cluster: Cluster) -> None:
     assert cluster.kubectl("get", "--raw", "/readyz") == "ok"

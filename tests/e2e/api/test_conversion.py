@@ -60,7 +60,7 @@ def space(cluster: Cluster, tmp_path: Path) -> Iterator[str]:
             cluster.delete("crd", f"endpoints.{GROUP}", "--ignore-not-found")
 
 
-def test_two_versions_of_objects_and_of_the_store(cluster: Cluster, space: str) -> None:
+def test_conversion_webhook_converts_served_and_stored_versions(cluster: Cluster, space: str) -> None:
     def endpoint(version: str, name: str, **spec: object) -> str:
         head = {"apiVersion": f"{GROUP}/{version}", "kind": "Endpoint"}
         return json.dumps({**head, "metadata": {"name": name, "namespace": space}, "spec": spec})

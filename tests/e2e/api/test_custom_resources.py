@@ -92,7 +92,7 @@ def refused(cluster: Cluster, text: str, *arguments: str) -> str:
     return done.stderr
 
 
-def test_an_object_is_defaulted_checked_and_shown(defined: Cluster) -> None:
+def test_custom_resource_is_defaulted_validated_and_printed(defined: Cluster) -> None:
     defined.kubectl("apply", "-f", "-", stdin=with_spec())
     found = defined.get("e2ect", "tab", "-n", NAMESPACE)
     assert found["spec"] == {"cronSpec": "* * * * */5", "image": "busybox", "replicas": 1}
@@ -128,7 +128,7 @@ def test_another_version_of_the_same_object(defined: Cluster) -> None:
     assert other["spec"]["cronSpec"] == "* * * * */5"
 
 
-def test_server_side_apply_knows_whose_fields_are_whose(defined: Cluster) -> None:
+def test_server_side_apply_tracks_field_ownership(defined: Cluster) -> None:
     defined.delete("e2ect", "--all", "-n", NAMESPACE)
     defined.kubectl("apply", "--server-side", "-f", "-", stdin=with_spec(image="one"))
     text = refused(defined, with_spec(image="two"), "--server-side", "--field-manager=other")

@@ -27,7 +27,7 @@ def in_force(cluster: Cluster) -> Iterator[Cluster]:
     namespaces.delete(cluster, NAMESPACE)
 
 
-def test_a_policy_judges_what_kubectl_writes(in_force: Cluster) -> None:
+def test_validating_admission_policy_is_enforced(in_force: Cluster) -> None:
     cluster = in_force
     by = f"ValidatingAdmissionPolicy '{NAME}' with binding '{NAME}' denied request: "
 

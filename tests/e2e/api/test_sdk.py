@@ -51,7 +51,7 @@ def example(cluster: Cluster, tmp_path: Path, name: str, *arguments: str) -> Ite
 
 
 @pytest.mark.soak
-def test_the_operator_keeps_websites(cluster: Cluster, tmp_path: Path) -> None:
+def test_example_operator_reconciles_websites(cluster: Cluster, tmp_path: Path) -> None:
     space = ("-n", NAMESPACE)
     cluster.kubectl("apply", "-f", str(EXAMPLES / "websites.yaml"))
     cluster.wait("crd/websites.example.com", "condition=Established")
@@ -205,7 +205,7 @@ async def test_handles_apply_and_a_followed_watch(client: Client, *, cluster: Cl
     following.cancel()
 
 
-def test_tests_read_what_kubectl_shows(cluster: Cluster) -> None:
+def test_cluster_get_returns_the_same_as_kubectl_get(cluster: Cluster) -> None:
     """Of every built-in kind, an object of a kind with several versions among them."""
     target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "none"}
     metadata, spec = {"name": "idle", "namespace": NAMESPACE}, {"maxReplicas": 2, "scaleTargetRef": target}
@@ -233,7 +233,7 @@ def test_tests_read_what_kubectl_shows(cluster: Cluster) -> None:
     assert cluster.get(*one) == json.loads(cluster.kubectl("get", *one, "-o", "json"))
 
 
-def test_tests_apply_as_kubectl_does(cluster: Cluster) -> None:
+def test_cluster_apply_is_compatible_with_kubectl_apply(cluster: Cluster) -> None:
     """Whose merge goes on from there: it knows what was said, and so what is taken back."""
     wanted = {"apiVersion": "v1", "kind": "ConfigMap", "data": {"a": "1", "b": "2"}}
     wanted["metadata"] = {"name": "settings", "namespace": NAMESPACE}

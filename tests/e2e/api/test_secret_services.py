@@ -135,7 +135,7 @@ def test_an_injected_agent_logs_in_as_its_pod_and_brings_the_secret(cluster: Clu
     assert cluster.get("pod", "stranger", "-n", space)["status"]["phase"] == "Pending"
 
 
-def test_a_sealed_secret_reaches_a_waiting_pod_follows_changes_and_goes(cluster: Cluster, space: str) -> None:
+def test_sealed_secret_is_mounted_updated_and_garbage_collected(cluster: Cluster, space: str) -> None:
     cluster.apply(*pod(space, "reader", secret="db"))
     head = {"apiVersion": f"{GROUP}/v1", "kind": "SealedSecret", "metadata": {"name": "db", "namespace": space}}
     for password in ("first", "second"):
@@ -149,6 +149,6 @@ def test_a_sealed_secret_reaches_a_waiting_pod_follows_changes_and_goes(cluster:
     cluster.eventually(lambda: cluster.kubectl("get", "secret/db", "-n", space, "--ignore-not-found"), equals="")
 
 
-def test_a_webhook_of_the_older_version_gives_a_load_balancer_its_class(cluster: Cluster, space: str) -> None:
+def test_older_version_webhook_sets_load_balancer_class(cluster: Cluster, space: str) -> None:
     cluster.apply(web.service(space, type="LoadBalancer"))
     assert cluster.get("service", "web", "-n", space)["spec"]["loadBalancerClass"] == "example.com/cloud"

@@ -149,7 +149,7 @@ def create(cluster: Cluster, name: str, *flags: str) -> subprocess.CompletedProc
     return cluster.kubectl_result("create", "configmap", name, "-n", NAMESPACE, *flags)
 
 
-def test_webhooks_change_and_refuse(cluster: Cluster, reference: Reference, configure) -> None:
+def test_admission_webhooks_mutate_and_deny(cluster: Cluster, reference: Reference, configure) -> None:
     configure("Mutating", reference.hook("label.example.org", "/label"))
     made = cluster.eventually(
         lambda: (
@@ -180,7 +180,9 @@ def test_webhooks_change_and_refuse(cluster: Cluster, reference: Reference, conf
         ("/label", "tls: failed to verify certificate: x509:"),
     ],
 )
-def test_bad_webhooks_hurt_nobody(cluster: Cluster, reference: Reference, configure, path: str, said: str) -> None:
+def test_broken_webhooks_fail_the_request_but_not_the_api_server(
+    cluster: Cluster, reference: Reference, configure, path: str, said: str
+) -> None:
     bundle = reference.stranger if path == "/label" else ""
     hook = reference.hook("fail.example.org", path, bundle, timeoutSeconds=1 if path == "/slow" else 5)
     configure("Validating", {**hook, "failurePolicy": "Ignore"}, {**hook, "name": "closed.example.org"})
@@ -221,7 +223,9 @@ def flavours(cluster: Cluster, reference: Reference) -> Iterator[None]:
         cluster.delete("apiservice", "v1.flavours.example.org")
 
 
-def test_an_aggregated_api_is_like_any_other(cluster: Cluster, reference: Reference, flavours: None) -> None:
+def test_aggregated_api_is_served_and_reports_its_availability(
+    cluster: Cluster, reference: Reference, flavours: None
+) -> None:
     listed = cluster.kubectl("get", "apiservices")
     assert "hooks/aggregated" in listed and "v1.apps" in listed
     cluster.kubectl("create", "--validate=false", "-n", NAMESPACE, "-f", "-", stdin=json.dumps(FLAVOUR))
@@ -249,7 +253,7 @@ def test_an_aggregated_api_is_like_any_other(cluster: Cluster, reference: Refere
     assert json.loads(cluster.kubectl("get", "--raw", path))["kind"] == "FlavourList"
 
 
-def test_aggregated_objects_own_and_are_owned(cluster: Cluster, reference: Reference, flavours: None) -> None:
+def test_garbage_collection_covers_aggregated_objects(cluster: Cluster, reference: Reference, flavours: None) -> None:
     """As any other: what is owned goes after its owner, whichever of the two another server keeps."""
 
     def owned_by(obj: dict) -> dict:
@@ -282,7 +286,7 @@ def test_aggregated_objects_own_and_are_owned(cluster: Cluster, reference: Refer
     cluster.eventually(lambda: left("bystander"), what="the garbage collector")
 
 
-def test_a_quota_is_kept_and_given_back(cluster: Cluster, reference: Reference) -> None:
+def test_resource_quota_is_enforced_and_released(cluster: Cluster, reference: Reference) -> None:
     cluster.kubectl("create", "quota", "few", "--hard=secrets=1,count/configmaps=50", "-n", NAMESPACE)
     cluster.wait("resourcequota/few", "jsonpath={.status.used.secrets}=0", "-n", NAMESPACE, timeout_s=20)
     cluster.kubectl("create", "secret", "generic", "one", "-n", NAMESPACE)

@@ -63,7 +63,7 @@ def has_metrics(cluster: Cluster) -> bool:
     return "node-1" in cluster.kubectl_result("top", "nodes").stdout
 
 
-def test_a_chart_replaces_the_metrics_server_until_it_goes(small: Cluster, tmp_path: Path) -> None:
+def test_chart_replaces_the_metrics_server_until_uninstalled(small: Cluster, tmp_path: Path) -> None:
     small.eventually(lambda: has_metrics(small), what="metrics of nodes")
     made = chart(tmp_path, "metrics-server", api_service("metrics.k8s.io", "metrics-server"))
     helm(small, "install", "metrics-server", made)
@@ -72,7 +72,7 @@ def test_a_chart_replaces_the_metrics_server_until_it_goes(small: Cluster, tmp_p
     small.eventually(lambda: has_metrics(small), what="metrics of nodes again")
 
 
-def test_a_scaled_job_runs_jobs_and_takes_them_along(small: Cluster) -> None:
+def test_scaled_job_creates_jobs_that_are_deleted_with_it(small: Cluster) -> None:
     container = {"name": "main", "image": "busybox:1.35", "command": ["true"]}
     spec = {
         "jobTargetRef": {"backoffLimit": 2, "template": {"spec": {"containers": [container]}}},

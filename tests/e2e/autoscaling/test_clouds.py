@@ -102,19 +102,19 @@ def spike(site: Site) -> None:
     assert (site.cloud.machines(), site.cloud.target(GROUP)) == ([], 0)
 
 
-def test_a_spike_launches_a_machine_on_aws_and_none_is_left(site: Site) -> None:
+def test_load_spike_launches_and_terminates_an_aws_instance(site: Site) -> None:
     start(site, site.aws_flags)
     spike(site)
 
 
 @pytest.mark.soak
-def test_a_spike_does_the_same_through_externalgrpc(site: Site, external: Sequence[str]) -> None:
+def test_load_spike_scales_nodes_through_externalgrpc(site: Site, external: Sequence[str]) -> None:
     start(site, external)
     spike(site)
 
 
 @pytest.mark.soak
-def test_a_pod_leaves_a_spot_machine_before_that_vanishes(site: Site) -> None:
+def test_spot_interruption_drains_the_node_before_termination(site: Site) -> None:
     """The group is empty at first, and only its tags say that the pod can run there."""
     start(site, [*site.aws_flags, "--scale-down-unneeded-time=600"])
     workload = deployment("web", replicas=1)[0]

@@ -40,7 +40,7 @@ def ask(cloud_config: Path, work: Callable[[NodeProvider], Awaitable]):
     return asyncio.run(main())
 
 
-def test_a_node_comes_and_goes_by_its_provider_id(serving: Cluster) -> None:
+def test_node_is_added_and_deleted_by_provider_id(serving: Cluster) -> None:
     file = serving.state / "pki" / "externalgrpc.yaml"
 
     def nodes() -> list[str]:
@@ -61,7 +61,7 @@ def test_a_node_comes_and_goes_by_its_provider_id(serving: Cluster) -> None:
     serving.eventually(nodes, equals=[])
 
 
-def test_a_certificate_of_the_cluster_is_not_enough(serving: Cluster, tmp_path: Path) -> None:
+def test_provider_rejects_another_components_certificate(serving: Cluster, tmp_path: Path) -> None:
     text = (serving.state / "pki" / "externalgrpc.yaml").read_text()
     (tmp_path / "cloud.yaml").write_text(text.replace("externalgrpc-client", "scheduler"))
     with pytest.raises(ProviderError):

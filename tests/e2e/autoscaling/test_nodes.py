@@ -72,7 +72,7 @@ def small(cluster_kubectl: str, folder: Path) -> Iterator[Cluster]:
         running.stop()
 
 
-def test_a_kind_users_file_is_what_it_began_with(small: Cluster, folder: Path) -> None:
+def test_kind_config_file_is_applied_to_the_cluster(small: Cluster, folder: Path) -> None:
     (node,) = (item for item in small.get("nodes")["items"] if "ingress-ready" in item["metadata"]["labels"])
     assert node["metadata"]["name"] == f"{small.name}-control-plane"
     assert "node-role.kubernetes.io/control-plane" in node["metadata"]["labels"] and "taints" not in node["spec"]
@@ -163,7 +163,7 @@ def nothing_left(cluster: Cluster) -> bool:
     return True
 
 
-def test_nodes_come_for_pods(small: Cluster) -> None:
+def test_pending_pods_trigger_scale_up(small: Cluster) -> None:
     """They are left to the next test, which would else have to wait for its own."""
     assert nodes(small) == []
     small.apply(deployment(3))
@@ -190,7 +190,7 @@ def why_they_stay(cluster: Cluster) -> list[str]:
     return [reason.partition(":")[0] for reason in group["scaleDown"].get("unremovable", {}).values()]
 
 
-def test_a_node_is_drained_when_its_pod_may_move_and_the_last_goes_with_the_last_pod(small: Cluster) -> None:
+def test_scale_down_waits_for_volumes_and_pdbs_then_drains_nodes(small: Cluster) -> None:
     """Two nodes, of which one would do, stay for their pods' volumes, then for a budget; one goes when both allow it.
 
     A DaemonSet keeps none; the supervisor's death meanwhile changes nothing.
@@ -240,7 +240,7 @@ def test_a_node_is_drained_when_its_pod_may_move_and_the_last_goes_with_the_last
 
 
 @pytest.mark.soak
-def test_the_group_that_a_pod_fills_best_grows(small: Cluster) -> None:
+def test_scale_up_picks_the_node_group_with_least_waste(small: Cluster) -> None:
     """Either pod fits a node of either group: much CPU and little memory, then the other way round."""
     pools = ("small", "wide")
     small.apply(deployment(1, "counts", pools, cpu="900m", memory="100Mi"))

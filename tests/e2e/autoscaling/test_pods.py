@@ -99,7 +99,7 @@ def condition(cluster: Cluster, name: str, kind: str, resource: str = "hpa") -> 
     return next((item for item in found if item["type"] == kind), {})
 
 
-def test_pods_and_nodes_have_usage_and_cpu_moves_the_number_of_pods(space: Cluster) -> None:
+def test_top_reports_usage_and_hpa_scales_on_cpu(space: Cluster) -> None:
     cpu = {
         "type": "Resource",
         "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 60}},
@@ -205,7 +205,7 @@ def prometheus(space: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
 
 
 @pytest.mark.usefixtures("prometheus")
-def test_numbers_out_of_prometheus_move_it_and_nonsense_does_not(space: Cluster) -> None:
+def test_hpa_scales_on_prometheus_metrics_and_ignores_invalid_rules(space: Cluster) -> None:
     custom = "/apis/custom.metrics.k8s.io/v1beta2"
     external = "/apis/external.metrics.k8s.io/v1beta1"
 
@@ -301,7 +301,7 @@ def pods_of(cluster: Cluster, name: str) -> dict[str, dict]:
     }
 
 
-def test_pods_are_made_anew_with_what_they_need(space: Cluster) -> None:
+def test_vpa_recreates_pods_according_to_update_mode(space: Cluster) -> None:
     """In mode Recreate by eviction; in mode Initial when somebody else deletes them; in mode Off never."""
     # These have their recommendation before the others can be evicted.
     space.apply(*thin("off", "Off", *SLEEP), *thin("initial", "Initial", *SLEEP))
@@ -340,7 +340,7 @@ def test_pods_are_made_anew_with_what_they_need(space: Cluster) -> None:
         space.eventually(anew, equals=[memory], what=f"what a new pod of mode {name} asks for")
 
 
-def test_it_says_that_it_holds_while_its_webhook_is_away(space: Cluster) -> None:
+def test_vpa_reports_that_its_admission_webhook_is_down(space: Cluster) -> None:
     """The webhook's word for being there is a Lease, which it renews each ten seconds."""
     wish = thin("held", "Recreate")[1]
     wish["spec"]["targetRef"]["name"] = "thin"
@@ -361,7 +361,7 @@ def test_it_says_that_it_holds_while_its_webhook_is_away(space: Cluster) -> None
     space.eventually(held, equals={}, what="the webhook is back")
 
 
-def test_while_the_metrics_server_is_away_all_hold_and_say_so(space: Cluster) -> None:
+def test_autoscalers_hold_and_report_while_metrics_server_is_down(space: Cluster) -> None:
     target = {"type": "Utilization", "averageUtilization": 60}
     space.apply(
         *thin("off", "Off", *SLEEP),
@@ -393,7 +393,7 @@ def test_while_the_metrics_server_is_away_all_hold_and_say_so(space: Cluster) ->
     space.eventually(lambda: condition(space, "off", "MetricsMissing", "vpa"), equals={}, what="it is back")
 
 
-def test_a_queue_in_redis_starts_and_stops_its_workers(space: Cluster, redis_image: str) -> None:
+def test_redis_queue_scales_workers_from_and_to_zero(space: Cluster, redis_image: str) -> None:
     """From zero with the first items, up with the queue, and back to zero when it is empty."""
     listens = {"tcpSocket": {"port": 6379}, "periodSeconds": 1}
     mounts = [{"name": "data", "mountPath": "/data"}]

@@ -82,7 +82,7 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[User]:
             found.argosy("down")
 
 
-def test_a_day_of_a_user(user: User) -> None:
+def test_api_only_cluster_lifecycle_without_root(user: User) -> None:
     assert user.refused("up").startswith("a cluster needs root")
     assert "3 hollow nodes are Ready" in user.argosy("up", "--api-only", "--hollow-nodes", "3")
     user.argosy("record", "start")
@@ -120,7 +120,7 @@ def test_a_day_of_a_user(user: User) -> None:
     user.argosy("down")
 
 
-def test_what_ctrl_c_leaves_runs_on(user: User) -> None:
+def test_cluster_keeps_running_after_up_is_interrupted(user: User) -> None:
     line = [sys.executable, "-m", "argosy.cli", "up", "--api-only", "--hollow-nodes", "200", "--name", NAME]
     with user.begin(*line) as starting:
         assert starting.stdout is not None
@@ -146,12 +146,12 @@ def test_what_ctrl_c_leaves_runs_on(user: User) -> None:
         ("start", "you have no cluster"),
     ],
 )
-def test_what_cannot_be_is_refused_by_name(user: User, line: str, reason: str) -> None:
+def test_unsupported_command_is_rejected_and_leaves_nothing(user: User, line: str, reason: str) -> None:
     assert user.refused(*line.split()).startswith(reason)
     assert not [path for path in user.home.rglob(NAME) if "logs" not in path.parts], "nothing is left of it"
 
 
-def test_tests_without_root(user: User, tmp_path: Path) -> None:
+def test_pytest_plugin_works_without_root(user: User, tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(IN_PYTEST.format(kubectl=clients.newest()))
     line = [sys.executable, "-m", "pytest", "-rs", "-p", "no:cacheprovider", str(tmp_path)]
     done = user.type(*line, check=False)

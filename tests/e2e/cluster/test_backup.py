@@ -86,7 +86,9 @@ def image_ids(cluster: Cluster) -> list[str]:
 
 
 @pytest.mark.parametrize(("flags", "kept"), [(("--with-disks",), "start\nstart\n"), ((), "start\n")])
-def test_a_cluster_is_there_twice(saved: Cluster, tmp_path: Path, flags: tuple[str, ...], kept: str) -> None:
+def test_backup_is_restored_beside_the_running_cluster(
+    saved: Cluster, tmp_path: Path, flags: tuple[str, ...], kept: str
+) -> None:
     saved.apply(CLAIM, WRITER)
     saved.wait("pod/writer", "condition=Ready")
     saved.kubectl("create", "secret", "generic", "known", "--from-literal=a=b")
@@ -124,7 +126,7 @@ def test_a_cluster_is_there_twice(saved: Cluster, tmp_path: Path, flags: tuple[s
     [BACKUPS[0], *(pytest.param(path, marks=pytest.mark.soak) for path in BACKUPS[1:])],
     ids=lambda p: p.name,
 )
-def test_a_killed_restore_of_a_stored_backup_is_finished(stored: Path, tmp_path: Path, cluster_kubectl: str) -> None:
+def test_killed_restore_of_a_stored_backup_can_be_resumed(stored: Path, tmp_path: Path, cluster_kubectl: str) -> None:
     file = tmp_path / "backup"
     file.write_bytes(lzma.decompress(stored.read_bytes()))
     cluster = Cluster(f"backup-{os.getpid()}", tmp_path / "kubeconfig", cluster_kubectl)
@@ -153,7 +155,7 @@ def test_a_killed_restore_of_a_stored_backup_is_finished(stored: Path, tmp_path:
         cluster.stop()
 
 
-def test_an_api_only(tmp_path: Path, cluster_kubectl: str) -> None:
+def test_api_only_cluster_is_backed_up_and_restored(tmp_path: Path, cluster_kubectl: str) -> None:
     """Its store was in memory; the restored one is on disk."""
     cluster = Cluster.start(nodes=1, api_only=True, kubectl=cluster_kubectl)
     restored = another(cluster)

@@ -43,7 +43,7 @@ def pids(cluster: Cluster) -> dict[str, int]:
     return {name: process.pid for name, process in cluster.processes().items()}
 
 
-def test_a_cluster_outlives_its_certificates(hasty: Cluster) -> None:
+def test_certificates_are_rotated_without_restarts(hasty: Cluster) -> None:
     first_s = max(pki.expires(path.read_bytes()) for path in certificates(hasty))
     hasty.kubectl("run", "early", "--image=busybox:1.35", "--", "sh", "-c", "echo early; exec sleep 1000")
     hasty.wait("pod/early", "condition=Ready")

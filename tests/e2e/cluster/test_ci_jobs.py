@@ -102,7 +102,7 @@ def test_files_are_copied_in_and_out(job: Job) -> None:
     assert "'back/nope': No such file" in job.run(f"argosy node cp back/nope {NODE}:/run").stdout
 
 
-def test_a_kubeconfig_for_elsewhere(job: Job) -> None:
+def test_internal_kubeconfig_is_exported_and_works(job: Job) -> None:
     said = printed(job, "argosy export kubeconfig --internal --kubeconfig inside")
     assert "key" not in said and "127.0.0.1" not in (job.workspace / "inside").read_text()
     assert printed(job, "kubectl --kubeconfig inside get --raw /readyz") == "ok"

@@ -39,7 +39,7 @@ def own_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
         cluster.stop()
 
 
-def test_a_database_survives_grows_and_is_copied(own_cluster: Cluster) -> None:
+def test_postgres_volume_survives_a_crash_and_is_expanded_and_cloned(own_cluster: Cluster) -> None:
     def power_cycle(node: str) -> None:
         own_cluster.argosy("node crash", node)
         own_cluster.argosy("node start", node)

@@ -90,7 +90,7 @@ def etcd(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Etcd]:
         running.stop()
 
 
-def test_a_cluster_runs_on_it(etcd: Etcd, cluster_kubectl: str) -> None:
+def test_cluster_runs_on_external_etcd(etcd: Etcd, cluster_kubectl: str) -> None:
     flags = [*etcd.up_flags(), "--hollow-nodes", "1"]
     cluster = Cluster.start(nodes=0, stores=0, flags=flags, kubectl=cluster_kubectl)
     try:

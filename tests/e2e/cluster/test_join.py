@@ -133,7 +133,7 @@ def test_a_service_answers_from_every_pod_and_node_by_address_and_by_name(joined
             assert set(joined.cluster.exec(pod, "sh", "-c", script).split()) == names, (pod, host)
 
 
-def test_the_usual_policy_for_dns_holds_where_dns_has_another_port(joined: Site, web: list[dict]) -> None:
+def test_dns_network_policy_works_when_dns_uses_another_port(joined: Site, web: list[dict]) -> None:
     """It listens on 10053 of the server, which is what policies see behind the Service."""
     kube_system = {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}}
     peer = {"namespaceSelector": kube_system, "podSelector": {"matchLabels": {"k8s-app": "kube-dns"}}}
@@ -159,7 +159,7 @@ def test_the_usual_policy_for_dns_holds_where_dns_has_another_port(joined: Site,
         joined.cluster.delete("networkpolicy", "dns")
 
 
-def test_the_api_server_reaches_pods_near_and_far(joined: Site, web: list[dict]) -> None:
+def test_api_server_proxies_to_pods_on_both_subnets(joined: Site, web: list[dict]) -> None:
     for pod in web:
         name, is_far = pod["metadata"]["name"], pod["spec"]["nodeName"] == "second"
         assert joined.kubectl("get", "--raw", f"/api/v1/namespaces/default/pods/{name}:8080/proxy/") == f"{name}\n"
@@ -188,12 +188,12 @@ def test_pods_keep_their_network_when_rules_are_flushed_and_docker_starts(joined
         machine.run("sh", "-ec", firewalls.DOCKER_REMOVAL)
 
 
-def test_pods_get_out_under_their_machines_address(joined: Site, web: list[dict]) -> None:
+def test_pods_have_outbound_access(joined: Site, web: list[dict]) -> None:
     for pod in web:
         joined.cluster.exec(pod["metadata"]["name"], "ping", "-c", "1", "-W", "5", GATEWAY)
 
 
-def test_a_port_of_the_host_is_mapped(joined: Site, web: list[dict]) -> None:
+def test_host_port_is_mapped(joined: Site, web: list[dict]) -> None:
     """Only the portmap plugin writes these rules; they must go with the node, too."""
     container = {
         "name": "c",
@@ -215,7 +215,7 @@ def test_a_port_of_the_host_is_mapped(joined: Site, web: list[dict]) -> None:
     assert joined.machines[SECOND].run("wget", "-qO-", "-T", "5", url).stdout == "mapped\n"
 
 
-def test_agents_see_the_machine_itself(joined: Site, tmp_path: Path) -> None:
+def test_host_path_volumes_see_the_real_host(joined: Site, tmp_path: Path) -> None:
     """Journal collectors read its /var and /run, kured and Longhorn enter its processes; `hostPath` is its folder."""
     marks = [Path(folder, f"argosy-{tmp_path.name}") for folder in ("/var/tmp", "/run", "/srv")]
     script = f"""
@@ -254,7 +254,7 @@ def test_agents_see_the_machine_itself(joined: Site, tmp_path: Path) -> None:
             mark.unlink(missing_ok=True)
 
 
-def test_both_kinds_of_machine_say_what_runs_on_them(joined: Site) -> None:
+def test_status_lists_processes_on_server_and_joined_machines(joined: Site) -> None:
     report = json.loads(joined.server.argosy("status", "-o", "json"))
     assert {item["name"] for item in report["processes"]} == {
         *("supervisor", "etcd-1", "apiserver-1", "controllers-1", "scheduler-1", "autoscaler-1", "metrics-1", "dns-1")
@@ -269,7 +269,7 @@ def test_both_kinds_of_machine_say_what_runs_on_them(joined: Site) -> None:
     assert "node registered" in log.printed
 
 
-def test_what_is_not_admitted_is_refused_by_name_and_leaves_nothing(joined: Site) -> None:
+def test_rejected_join_explains_why_and_leaves_nothing(joined: Site) -> None:
     server, first = joined.server, joined.machines[FIRST]
     stranger = Machine(SECOND, server.namespace, f"{server.name}-x", server.kubeconfig)
     token, _, pin = joined.token.rpartition(".")
@@ -296,7 +296,7 @@ def test_what_is_not_admitted_is_refused_by_name_and_leaves_nothing(joined: Site
     assert "third" not in node_names(joined)
 
 
-def test_nobody_learns_of_the_cluster_without_a_token(joined: Site) -> None:
+def test_cluster_info_requires_a_bootstrap_token(joined: Site) -> None:
     path = "/api/v1/namespaces/kube-public/configmaps/cluster-info"
     url = f"https://{joined.address}{path}"
     ask = ["curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}"]
@@ -319,7 +319,7 @@ def test_tokens_are_listed_without_their_secrets_and_deleted(joined: Site) -> No
 
 
 @pytest.mark.soak
-def test_a_node_outlives_its_certificates(joined: Site, web: list[dict]) -> None:
+def test_node_certificates_are_rotated_without_restarts(joined: Site, web: list[dict]) -> None:
     """They are renewed by the cluster, and nothing is started again for them."""
     machine = joined.machines[FIRST]
     files = [Path(machine.layout.node_pki("first"), f"{name}.crt") for name in ("agent", "server")]
@@ -361,7 +361,7 @@ def test_a_node_that_loses_its_power_comes_back(joined: Site, web: list[dict]) -
     assert wait_until(serves_again, 60.0)
 
 
-def test_a_machine_that_is_stopped_hands_its_pods_over(joined: Site, web: list[dict]) -> None:
+def test_stopping_a_machine_shuts_its_node_down_gracefully(joined: Site, web: list[dict]) -> None:
     """As before a reboot: the cluster goes on without it, and need not wait to notice."""
     machine, cluster = joined.machines[SECOND], joined.cluster
     machine.argosy("stop")
@@ -393,7 +393,7 @@ def test_a_machine_leaves_and_nothing_of_the_node_is_left(joined: Site, web: lis
 
 
 @pytest.mark.soak
-def test_it_joins_again_under_its_name(joined: Site) -> None:
+def test_machine_rejoins_under_the_same_node_name(joined: Site) -> None:
     """Its Node object may still say Ready: it is the machine's own, by its address."""
     machine = joined.machines[SECOND]
     machine.argosy("down")
@@ -403,7 +403,7 @@ def test_it_joins_again_under_its_name(joined: Site) -> None:
     machine.argosy("down")
 
 
-def test_the_server_leaves_nothing_either(joined: Site) -> None:
+def test_down_on_the_server_leaves_nothing(joined: Site) -> None:
     joined.server.argosy("down")
     assert joined.server.network() == joined.untouched[SERVER][0]
     assert not cleanup.exists(joined.server.layout)

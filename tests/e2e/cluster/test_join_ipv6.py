@@ -55,7 +55,7 @@ def check_traffic(server: Machine, families: list[str]) -> None:
     assert server.run(clients.newest(), "get", "--raw", path).stdout.strip() == other["metadata"]["name"]
 
 
-def test_machines_with_both_families_find_their_second_address_and_leave_nothing(
+def test_dual_stack_machines_detect_their_second_address_and_clean_up(
     machines: dict[int, Machine],
 ) -> None:
     server, first, second, lacking = machines.values()
@@ -101,7 +101,7 @@ def test_machines_without_ipv4_share_a_virtual_ip(machines: dict[int, Machine]) 
     assert VIRTUAL_IP in [item["local"] for item in link["addr_info"]]
 
 
-def test_by_the_uplink_pods_reach_the_machines_neighbours_and_not_its_loopback(machines: dict[int, Machine]) -> None:
+def test_uplink_reaches_the_hosts_neighbours_but_not_its_loopback(machines: dict[int, Machine]) -> None:
     own, neighbour = machines[1], machines[2]
     own.argosy("up", "--ip-family", "ipv6", "--uplink", "--nodes", "1", "--stores", "1")
     cluster = planes.cluster_of(own)

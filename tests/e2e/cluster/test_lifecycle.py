@@ -143,14 +143,14 @@ def test_down_after_an_up_that_was_killed_at_once(pair: list[Cluster]) -> None:
 
 
 @pytest.mark.soak
-def test_up_after_one_of_which_nothing_lives(one: Cluster) -> None:
+def test_up_after_an_interrupted_up_with_no_surviving_process(one: Cluster) -> None:
     interrupt_up(one, "node-1")
     kill_everything(one)
     up_and_keep(one)
     works(one)
 
 
-def test_two_run_side_by_side_though_an_up_was_killed_half_way(pair: list[Cluster]) -> None:
+def test_two_clusters_run_side_by_side_after_an_interrupted_up(pair: list[Cluster]) -> None:
     """What it had started still runs."""
     network = host.network()
     first, second = pair
@@ -227,7 +227,7 @@ def test_up_after_the_power_was_cut(kept: Cluster) -> None:
 
 
 @pytest.mark.soak
-def test_namespaces_and_control_groups_alone_are_no_hindrance(kept: Cluster) -> None:
+def test_up_succeeds_over_leftover_namespaces_and_cgroups(kept: Cluster) -> None:
     kill_everything(kept)
     shutil.rmtree(kept.state)
     shutil.rmtree(f"/run/argosy/{kept.name}")
@@ -236,7 +236,7 @@ def test_namespaces_and_control_groups_alone_are_no_hindrance(kept: Cluster) -> 
     works(kept)
 
 
-def test_leftovers_that_nothing_tells_of_are_no_hindrance_and_go(kept: Cluster) -> None:
+def test_unrecorded_leftovers_are_tolerated_and_removed(kept: Cluster) -> None:
     network = host.network()
     kill_everything(kept)
     run(["mount", "-t", "tmpfs", "tmpfs", str(kept.state / "nodes")])
@@ -271,7 +271,7 @@ def refused(cluster: Cluster, *command: str, path: str = "") -> str:
     return done.stderr
 
 
-def test_without_root(one: Cluster) -> None:
+def test_up_without_root_suggests_sudo(one: Cluster) -> None:
     nobody = ("setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups", "--", "env", "HOME=/nonexistent")
     if run([*nobody, "test", "-r", __file__], check=False).returncode:
         pytest.skip("nobody but root can read this checkout")
@@ -279,12 +279,12 @@ def test_without_root(one: Cluster) -> None:
     assert "argosy: a cluster needs root" in said and "sudo" in said
 
 
-def test_without_a_program(one: Cluster, tmp_path: Path) -> None:
+def test_up_names_missing_programs(one: Cluster, tmp_path: Path) -> None:
     said = refused(one, path=str(tmp_path))
     assert re.search(r"lacks .*containerd.*nsenter.*: `argosy setup` installs that", said)
 
 
-def test_without_a_free_port(one: Cluster) -> None:
+def test_up_rejects_a_port_in_use(one: Cluster) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         before = host.traces(one.name)
@@ -334,14 +334,16 @@ def complaint(
         (["--etcd-servers", "https://127.0.0.1:1"], "http"),
     ],
 )
-def test_flags_that_cannot_be(one: Cluster, complaint: Callable[..., str], flags: list[str], message: str) -> None:
+def test_up_rejects_invalid_flags(
+    one: Cluster, complaint: Callable[..., str], flags: list[str], message: str
+) -> None:
     said = complaint("up", "--no-uplink", *flags)
     assert "argosy: " in said and message in said and "Traceback" not in said
     assert host.traces(one.name) == []
 
 
 @pytest.mark.soak
-def test_a_process_that_cannot_run_is_named(one: Cluster) -> None:
+def test_up_names_the_process_that_failed_to_start(one: Cluster) -> None:
     """All others are well without it; the cluster is not up, and says why."""
     said = one.argosy("up", *NODELESS, "--flag", "metrics:--ca=/nowhere/ca.crt", check=False)
     assert "metrics-1 does not run (code 1)" in said

@@ -101,20 +101,22 @@ def announced(cluster: Cluster) -> str:
     return cluster.get("configmap", "local-registry-hosting", "-n", "kube-public")["data"]["localRegistryHosting.v1"]
 
 
-def test_what_is_pushed_is_pulled_by_the_same_name(small: Cluster, ports: Ports) -> None:
+def test_pushed_image_is_pulled_by_the_same_name(small: Cluster, ports: Ports) -> None:
     names = (f"localhost:{ports.own}/app:1", f"127.0.0.1:{ports.own}/app:1", "cached.test/app:1")
     assert words(small, *names) == ["own"] * 3
     assert announced(small) == f'host: "localhost:{ports.own}"\n'
 
 
-def test_both_forms_of_kinds_guide(small: Cluster, ports: Ports, serve: Callable[..., None]) -> None:
+def test_both_registry_setups_from_kinds_guide_work(small: Cluster, ports: Ports, serve: Callable[..., None]) -> None:
     serve(ports.mirrored, "mirrored", private=True)
     serve(ports.mounted, "mounted")
     names = (f"localhost:{ports.mirrored}/app:1", f"localhost:{ports.mounted}/app:1")
     assert words(small, *names) == ["mirrored", "mounted"]
 
 
-def test_a_port_that_nobody_named(small: Cluster, ports: Ports, serve: Callable[..., None]) -> None:
+def test_pull_from_an_unconfigured_localhost_registry(
+    small: Cluster, ports: Ports, serve: Callable[..., None]
+) -> None:
     reference = f"localhost:{ports.unnamed}/app:1"
     name = pod(small, reference)
     said = f"No registry listens on localhost:{ports.unnamed} of this machine"
@@ -144,7 +146,7 @@ def test_pods_do_not_reach_the_machines_loopback(small: Cluster, ports: Ports) -
     assert "403" in fetch(f"127.0.0.1:{REGISTRY_GATEWAY_PORT}/localhost:{ports.own}")
 
 
-def test_registry_and_metrics_go_and_come(small: Cluster, ports: Ports) -> None:
+def test_registry_and_metrics_addons_are_disabled_and_enabled(small: Cluster, ports: Ports) -> None:
     assert "pushed images" in small.argosy("addons disable", "registry", "metrics-server")
     assert not {"local-registry", "metrics-1"} & small.processes().keys()
     assert str(ports.mirrored) in announced(small), "the next that the configuration names"
@@ -156,13 +158,13 @@ def test_registry_and_metrics_go_and_come(small: Cluster, ports: Ports) -> None:
     assert announced(small) == f'host: "localhost:{ports.own}"\n'
 
 
-def test_a_node_that_comes_later(small: Cluster, ports: Ports) -> None:
+def test_node_added_later_pulls_from_the_local_registry(small: Cluster, ports: Ports) -> None:
     small.argosy("node add", "later")
     assert words(small, f"localhost:{ports.own}/app:1", nodeName="later") == ["own"]
 
 
 @pytest.mark.soak
-def test_it_outlives_crashes_a_stop_and_the_cluster(small: Cluster, ports: Ports, tmp_path: Path) -> None:
+def test_registry_survives_crashes_restart_and_restore(small: Cluster, ports: Ports, tmp_path: Path) -> None:
     reference = f"localhost:{ports.own}/app:1"
     node = small.get("nodes")["items"][0]["metadata"]["name"]
     small.kill("supervisor", "local-registry")

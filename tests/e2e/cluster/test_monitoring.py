@@ -167,7 +167,7 @@ def scraper(cluster: Cluster) -> Iterator[Scraper]:
         ("https://{control}:6443/metrics", API_SERVER),
     ],
 )
-def test_a_target_has_what_rules_and_dashboards_ask_for(
+def test_scrape_target_exposes_the_metrics_that_mixins_need(
     cluster: Cluster, scraper: Scraper, url: str, wanted: str
 ) -> None:
     url = url.format(node=scraper.node, control=scraper.control)
@@ -182,7 +182,7 @@ def test_a_target_has_what_rules_and_dashboards_ask_for(
     cluster.eventually(complete, timeout_s=30)
 
 
-def test_the_proxy_tells_the_node_alone(cluster: Cluster, scraper: Scraper) -> None:
+def test_kube_proxy_metrics_listen_on_loopback_only(cluster: Cluster, scraper: Scraper) -> None:
     def ask(path: str) -> str:
         line = in_node(cluster, "node-1", "curl", "-sf", f"http://127.0.0.1:{path}")
         return subprocess.run(line, check=True, capture_output=True, text=True, timeout=20).stdout
@@ -220,7 +220,7 @@ def test_dns_is_found_by_the_port_of_its_service(cluster: Cluster, scraper: Scra
     assert "coredns_dns_requests_total" in through
 
 
-def test_the_store_answers_who_has_a_certificate_of_its_authority(cluster: Cluster) -> None:
+def test_etcd_metrics_require_a_client_certificate(cluster: Cluster) -> None:
     folder = places.state(cluster.name) / "pki"
     config = json.loads((places.state(cluster.name) / "cluster.json").read_text())
     url = f"https://{store_ip(1, config['lan'])}:2379/metrics"
@@ -252,7 +252,7 @@ def test_containers_carry_the_labels_that_rules_join_on(scraper: Scraper) -> Non
     assert whole.value >= container.value > 0
 
 
-def test_only_who_may_is_answered(scraper: Scraper) -> None:
+def test_metrics_endpoints_require_authorization(scraper: Scraper) -> None:
     node, control = f"https://{scraper.node}:10250", f"https://{scraper.control}"
     assert scraper.get(f"{node}/metrics", "") == (401, "Unauthorized\n")
     assert scraper.get(f"{node}/metrics", "nonsense")[0] == 401

@@ -62,7 +62,7 @@ def pioneer(space: str) -> dict:
     }
 
 
-def test_a_node_that_starts_again_is_ready_when_it_says_so_itself(cluster: Cluster) -> None:
+def test_node_start_waits_for_a_fresh_ready_status(cluster: Cluster) -> None:
     """The API holds it for Ready for a while after its crash."""
 
     def boot() -> str:

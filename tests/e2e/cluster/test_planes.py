@@ -79,7 +79,7 @@ def test_the_first_machine_dies_under_load_and_nothing_is_lost(site: Site) -> No
     assert cluster_of(first).get("configmap", load.acknowledged[-1])
 
 
-def test_a_node_and_its_token_get_nothing_of_the_control_plane(site: Site) -> None:
+def test_node_credentials_cannot_read_control_plane_secrets_or_etcd(site: Site) -> None:
     plane, node = site.planes[1], site.node
     sealed = f"https://{ADDRESS}/api/v1/namespaces/kube-system/secrets/bootstrap-token-{site.for_servers[-1][:6]}"
     own = f"{node.layout.node_pki('node')}/agent"
@@ -112,7 +112,7 @@ def test_a_node_and_its_token_get_nothing_of_the_control_plane(site: Site) -> No
 
 @pytest.mark.soak
 @pytest.mark.parametrize("holds", [True, False], ids=["with the address", "without it"])
-def test_another_dies(site: Site, holds: bool) -> None:
+def test_cluster_survives_the_loss_of_another_control_plane(site: Site, holds: bool) -> None:
     holding = holder(site.planes)
     gone = holding if holds else site.without(holding)[-1]
     staying = site.without(gone)
@@ -131,7 +131,7 @@ def test_another_dies(site: Site, holds: bool) -> None:
 
 
 @pytest.mark.soak
-def test_one_that_is_cut_off_lets_go_of_the_address(site: Site) -> None:
+def test_partitioned_control_plane_releases_the_virtual_ip(site: Site) -> None:
     gone = holder(site.planes)
     staying = site.without(gone)
     load = site.load(staying[0])
@@ -146,7 +146,7 @@ def test_one_that_is_cut_off_lets_go_of_the_address(site: Site) -> None:
 
 
 @pytest.mark.soak
-def test_they_are_started_again_one_after_the_other(site: Site) -> None:
+def test_rolling_restart_of_control_planes_loses_nothing(site: Site) -> None:
     """As for an upgrade."""
     load = site.load(site.planes[0])
     with load.running():
@@ -158,7 +158,7 @@ def test_they_are_started_again_one_after_the_other(site: Site) -> None:
 
 
 @pytest.mark.soak
-def test_what_cannot_be_is_refused_by_name_and_leaves_nothing(site: Site) -> None:
+def test_invalid_commands_are_rejected_and_leave_nothing(site: Site) -> None:
     first, second, _ = site.planes
     stranger = Machine(site.node.number, site.node.namespace, f"{site.node.name}-x", site.node.kubeconfig)
     *joining, token = site.for_servers
@@ -185,7 +185,7 @@ def test_what_cannot_be_is_refused_by_name_and_leaves_nothing(site: Site) -> Non
 
 
 @pytest.mark.soak
-def test_one_that_died_for_good_is_replaced(site: Site) -> None:
+def test_dead_control_plane_is_replaced(site: Site) -> None:
     first, second, third = site.planes
     first.die()
     cleanup.remove(first.layout)
@@ -201,7 +201,7 @@ def test_one_that_died_for_good_is_replaced(site: Site) -> None:
 
 
 @pytest.mark.soak
-def test_they_leave_one_after_the_other(site: Site) -> None:
+def test_control_planes_leave_one_by_one(site: Site) -> None:
     staying = list(site.planes)
     last = site.without(holder(staying))[0]
     load = site.load(last)

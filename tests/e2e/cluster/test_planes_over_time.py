@@ -64,7 +64,7 @@ def await_diary(plane: Machine) -> None:
     cluster.eventually(lambda: cluster.exec("diary", "cat", "/data/day"), equals="first\n", timeout_s=90.0)
 
 
-def test_one_server_becomes_several_and_all_machines_are_lost(machines: list[Machine], tmp_path: Path) -> None:
+def test_single_server_is_scaled_out_and_restored_after_total_loss(machines: list[Machine], tmp_path: Path) -> None:
     """Follows docs/guides/operating/machines.md, with an etcd member that was replaced and has an unusual port."""
     first, second, node = machines
     first.argosy("server", "--stores", "3")
@@ -101,7 +101,7 @@ def test_one_server_becomes_several_and_all_machines_are_lost(machines: list[Mac
     assert "must be gone first" in stranger.refused("restore", str(backup))
 
 
-def test_a_load_balancer_of_the_users_is_the_one_address(machines: list[Machine]) -> None:
+def test_external_load_balancer_is_the_control_plane_endpoint(machines: list[Machine]) -> None:
     """The second control plane is a node, too. It goes on when the first has left."""
     first, second, balancer = machines
     sockets = [netns.listening(balancer.path, balancer.ip, port) for port in (8443, 8444)]
@@ -126,7 +126,7 @@ def test_a_load_balancer_of_the_users_is_the_one_address(machines: list[Machine]
 
 
 @pytest.mark.parametrize("archive", PLANES, ids=lambda path: path.name)
-def test_what_control_planes_stored_opens(machines: list[Machine], archive: Path, tmp_path: Path) -> None:
+def test_control_planes_start_from_archived_state(machines: list[Machine], archive: Path, tmp_path: Path) -> None:
     """All start at once, as after a power cut."""
     shutil.unpack_archive(archive, tmp_path)
     for machine, name in zip(machines, write_planes.NAMES, strict=True):

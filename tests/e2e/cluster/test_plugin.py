@@ -90,7 +90,7 @@ def assert_recorded(folders: dict[str, Path]) -> None:
     assert [line["text"].rpartition("/")[2].split()[-1] for line in logs] == ["begins", "kubeconfig"]
 
 
-def test_a_failure_says_why_and_keeps_logs_of_a_cluster_that_is_used_again(project: Path) -> None:
+def test_failure_is_explained_and_logs_are_kept_on_a_reused_cluster(project: Path) -> None:
     name = f"kept-{os.getpid()}"
     said = typed(project, "--keep-cluster", "--cluster-name", name, "-k", "not killed")
     assert "3 failed, 1 passed, 1 deselected, 1 xfailed" in said, said
@@ -123,7 +123,7 @@ def test_a_failure_says_why_and_keeps_logs_of_a_cluster_that_is_used_again(proje
     assert "is an API only" in typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-cluster=nodes")
 
 
-def test_what_earlier_runs_left_is_cleared(project: Path) -> None:
+def test_leftovers_of_earlier_runs_are_cleaned_up(project: Path) -> None:
     typed(project, "-k", "killed")
     name = (project / "name").read_text()
     logs = Path(places.LOGS_ROOT, name)

@@ -23,7 +23,7 @@ def without_ages(table: str) -> list[list[str]]:
 
 
 @pytest.mark.usefixtures("unrecorded")
-def test_a_pod_that_came_and_went_between_faults(cluster: Cluster, tmp_path: Path) -> None:
+def test_recording_captures_a_deleted_pod_and_faults(cluster: Cluster, tmp_path: Path) -> None:
     def show(*words: str) -> str:
         return run([sys.executable, "-m", "argosy.cli", "recording", "show", str(path), "-n", SPACE, *words]).stdout
 

@@ -100,7 +100,7 @@ def pod_resources(node: Cluster) -> dict[str, pb.ContainerResources]:
     return {each.name: each.containers[0] for each in pods}
 
 
-def test_a_container_has_its_device_and_its_cpu_to_itself(node: Cluster) -> None:
+def test_container_gets_its_device_and_an_exclusive_cpu(node: Cluster) -> None:
     script = "echo $DEVICES; head -c 3 /dev/$DEVICES | wc -c; cat /driver"
     assert shell(node, "pinned", script).split() == ["dev-0", "3", NODE]
     own = cpus_of(node, "pinned")
@@ -124,7 +124,7 @@ def test_a_container_has_its_device_and_its_cpu_to_itself(node: Cluster) -> None
 
 
 @pytest.mark.soak
-def test_both_outlive_the_agent_and_the_node(node: Cluster) -> None:
+def test_device_and_cpu_assignments_survive_kubelet_and_node_restarts(node: Cluster) -> None:
     own, registrations = cpus_of(node, "pinned"), f"/api/v1/nodes/{NODE}/proxy/metrics"
     asked = "kubelet_pod_resources_endpoint_requests_total{"
     pod_resources(node)

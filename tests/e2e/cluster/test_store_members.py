@@ -31,7 +31,7 @@ def is_anew(cluster: Cluster, former_pid: int) -> bool:
     return found.healthy and found.pid != former_pid
 
 
-def test_from_one_to_three_to_five_and_back_while_it_is_written_to(one: Cluster) -> None:
+def test_etcd_scales_up_and_down_under_load_without_losing_writes(one: Cluster) -> None:
     server = one.processes()["apiserver-1"].pid
     with Stream(one, "members") as stream:
         assert "the store has 2, of which none may fail" in one.argosy("store add")

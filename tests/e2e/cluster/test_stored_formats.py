@@ -63,7 +63,7 @@ def content(obj: dict) -> dict:
     return {key: value for key, value in obj.items() if key not in ("metadata", "status")}
 
 
-def test_a_cluster_opens_whole(opened: tuple[Cluster, dict]) -> None:
+def test_state_from_an_earlier_release_keeps_every_object(opened: tuple[Cluster, dict]) -> None:
     cluster, before = opened
     now = write.objects(cluster)
     for path, objects in before.items():

@@ -90,7 +90,7 @@ def test_status_shows_every_process_and_node(small: Cluster) -> None:
     assert re.search(rf"^node-1 +Ready +{re.escape(ip)} ", table, re.MULTILINE)
 
 
-def test_a_configuration_file_again_and_changed(small: Cluster, configuration: Path) -> None:
+def test_up_reapplies_an_unchanged_and_a_changed_config_file(small: Cluster, configuration: Path) -> None:
     def seen() -> tuple[str, str, str]:
         labels = small.get("node", "node-1")["metadata"]["labels"]
         return (
@@ -114,7 +114,7 @@ def test_a_configuration_file_again_and_changed(small: Cluster, configuration: P
     manifest.unlink()
 
 
-def test_a_stopped_cluster_goes_on_as_it_was(small: Cluster) -> None:
+def test_stop_and_start_preserve_objects_and_restart_pods(small: Cluster) -> None:
     """Its pods end in order, and run again: also one that no controller would replace."""
     small.kubectl("create", "configmap", "kept", "--from-literal=a=b")
     save = "trap 'sleep 1; echo saved >>/data/log; exit' TERM; echo begun >>/data/log; while :; do sleep 0.1; done"
@@ -149,7 +149,7 @@ def test_clusters_lists_what_runs_on_this_machine(small: Cluster) -> None:
     assert re.search(rf"^{small.name} +running +1 +1 +{context}$", say(), re.MULTILINE)
 
 
-def test_status_says_what_hangs_and_what_is_down(small: Cluster) -> None:
+def test_status_reports_hung_and_crashed_processes(small: Cluster) -> None:
     server = small.processes()["apiserver-1"].pid
     os.kill(server, signal.SIGSTOP)
     try:
@@ -173,7 +173,7 @@ def test_status_says_what_hangs_and_what_is_down(small: Cluster) -> None:
 
 
 @pytest.mark.soak
-def test_one_that_keeps_dying_waits_longer_each_time(small: Cluster) -> None:
+def test_crash_looping_process_is_restarted_with_backoff(small: Cluster) -> None:
     for times in range(1, 4):
         old = small.kill("dns-1")
         small.eventually(lambda old=old: line(small, "dns-1")["pid"] not in (0, old))

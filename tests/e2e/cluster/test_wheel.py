@@ -164,7 +164,7 @@ def contents(wheel: Path) -> dict[str, int]:
         return {item.filename: item.CRC for item in archive.infolist() if not item.filename.endswith("/RECORD")}
 
 
-def test_an_sdist_brings_the_same_files(built: Path, wheel: Path, tmp_path: Path) -> None:
+def test_wheel_built_from_the_sdist_has_the_same_files(built: Path, wheel: Path, tmp_path: Path) -> None:
     (sdist,) = built.glob("argosy-*.tar.gz")
     shutil.unpack_archive(sdist, tmp_path)
     (source,) = tmp_path.iterdir()
@@ -173,7 +173,7 @@ def test_an_sdist_brings_the_same_files(built: Path, wheel: Path, tmp_path: Path
 
 
 @pytest.mark.soak
-def test_pip_builds_the_same_of_a_repository_and_of_an_sdist(
+def test_pip_builds_the_same_wheel_from_git_and_from_the_sdist(
     built: Path, wheel: Path, checkout: Path, tmp_path: Path
 ) -> None:
     (sdist,) = built.glob("argosy-*.tar.gz")
@@ -183,7 +183,7 @@ def test_pip_builds_the_same_of_a_repository_and_of_an_sdist(
         assert contents(the_wheel(made)) == contents(wheel), name
 
 
-def test_what_it_puts_beside_other_packages(wheel: Path, sdk: Path) -> None:
+def test_wheel_has_its_data_files_and_only_argosy_at_top_level(wheel: Path, sdk: Path) -> None:
     assert {"argosy/py.typed", "argosy/pb/api_pb2.pyi", "argosy/deploy/examples/api-server.yaml"} <= set(
         contents(wheel)
     )
@@ -194,7 +194,7 @@ def test_what_it_puts_beside_other_packages(wheel: Path, sdk: Path) -> None:
     assert own == {"argosy", "argosy.pth", f"argosy-{version}.dist-info"}
 
 
-def test_the_examples_are_copied_out_of_it(sdk: Path, checkout: Path, tmp_path: Path) -> None:
+def test_installed_package_copies_out_the_examples(sdk: Path, checkout: Path, tmp_path: Path) -> None:
     outside([str(sdk / "argosy"), "examples", "examples"], tmp_path)
     run(["diff", "-r", str(checkout / "deploy" / "examples"), str(tmp_path / "examples")])
 
@@ -219,7 +219,7 @@ assert not there, there
         assert not Path("/var/lib/argosy", NAME).exists()
 
 
-def test_the_pytest_plug_in_beside_a_users_own_modules(sdk: Path, tmp_path: Path) -> None:
+def test_pytest_plugin_does_not_shadow_user_modules(sdk: Path, tmp_path: Path) -> None:
     """README's example, and the SDK from an environment that has no server.
 
     The last test: the other environment has the servers' dependencies from here on.

@@ -46,12 +46,12 @@ def why(user: User, *words: str) -> tuple[int, str]:
         ("--name other", 2, "no cluster 'other' runs"),
     ],
 )
-def test_words(user: User, words: str, code: int, said: str) -> None:
+def test_why_output_and_exit_code_for_each_argument_form(user: User, words: str, code: int, said: str) -> None:
     ended_with, printed = why(user, *words.split())
     assert ended_with == code and said in printed and "Could not" not in printed, printed
 
 
-def test_a_custom_resource_by_another_kubeconfig(user: User) -> None:
+def test_why_explains_a_custom_resource_using_another_kubeconfig(user: User) -> None:
     user.kubectl("apply", "-f", str(EXAMPLES / "crontabs.yaml"))
     user.kubectl("wait", "crd/crontabs.stable.example.com", "--for=condition=Established")
     user.kubectl("apply", "-f", str(EXAMPLES / "crontab.yaml"))
@@ -64,7 +64,7 @@ def test_a_custom_resource_by_another_kubeconfig(user: User) -> None:
     assert finding["command"] == f"argosy why -A --kubeconfig {other}"
 
 
-def test_a_token_that_may_only_view(user: User) -> None:
+def test_why_with_a_view_only_token_reports_what_it_cannot_check(user: User) -> None:
     user.kubectl("create", "rolebinding", "view", "--clusterrole=view", "--serviceaccount=shop:default")
     user.kubectl("config", "set-credentials", "viewer", "--token", user.kubectl("create", "token", "default").strip())
     user.kubectl("config", "set-context", "viewer", f"--cluster=argosy-{NAME}", "--user=viewer", "--namespace=shop")
@@ -73,12 +73,12 @@ def test_a_token_that_may_only_view(user: User) -> None:
     assert code == 2 and "could not be judged" in printed and "you are not allowed to" in printed, printed
 
 
-def test_by_name_without_a_kubeconfig(user: User) -> None:
+def test_why_finds_a_cluster_by_name_without_a_kubeconfig(user: User) -> None:
     line = ["env", f"KUBECONFIG={user.home}/none", sys.executable, "-m", "argosy.cli", "why", "--name", NAME]
     assert "All is well" in user.type(*line).stdout
 
 
-def test_a_cluster_that_is_stopped(user: User) -> None:
+def test_why_reports_an_unreachable_api_server(user: User) -> None:
     user.argosy("stop")
     code, printed = why(user)
     assert code == 2 and f"the API server does not answer; `argosy status --name {NAME}`" in printed

@@ -34,7 +34,7 @@ def deployment(replicas: int) -> dict:
     }
 
 
-def test_both_serve_and_one_of_each_leads(pair: Cluster) -> None:
+def test_both_api_servers_are_advertised_and_leaders_are_elected(pair: Cluster) -> None:
     def all_healthy() -> bool:
         found = pair.processes()
         return all(found[f"{kind}-{number}"].healthy for kind in GROUP for number in (1, 2))
@@ -54,7 +54,7 @@ def test_both_serve_and_one_of_each_leads(pair: Cluster) -> None:
         pair.eventually(check)
 
 
-def test_addresses_and_ports_given_out_by_both_at_once_are_unique(pair: Cluster) -> None:
+def test_concurrently_allocated_cluster_ips_and_node_ports_are_unique(pair: Cluster) -> None:
     pki = pair.state / "pki"
     tls = Tls.load(str(pki / "ca.crt"), str(pki / "admin.crt"), str(pki / "admin.key"), "localhost")
 
@@ -86,7 +86,7 @@ def test_addresses_and_ports_given_out_by_both_at_once_are_unique(pair: Cluster)
     assert len({item["spec"]["ports"][0]["nodePort"] for item in made}) == SERVICES
 
 
-def test_either_group_dies_under_writes_and_a_rolling_update(pair: Cluster) -> None:
+def test_either_control_plane_can_die_during_writes_and_a_rollout(pair: Cluster) -> None:
     pair.apply(deployment(2))
     pair.kubectl("rollout", "status", "deployment/web", "--timeout=60s")
     with Stream(pair, "moved") as stream:

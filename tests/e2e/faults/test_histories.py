@@ -27,6 +27,6 @@ def test_every_client_sees_one_order_of_writes(seed: int, tmp_path: Path) -> Non
 
 
 @pytest.mark.soak
-def test_an_acknowledgement_before_the_disk_has_it_is_noticed(tmp_path: Path) -> None:
+def test_checker_detects_an_acknowledgement_before_fsync(tmp_path: Path) -> None:
     outcome = play(1, tmp_path, plant=EARLY)
     assert any("and lost" in problem for problem in outcome.problems), outcome

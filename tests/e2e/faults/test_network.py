@@ -36,7 +36,7 @@ def space(cluster: Cluster) -> Iterator[Cluster]:
 
 
 @pytest.mark.parametrize("one_way", [False, True])
-def test_the_leader_of_the_store_is_cut_off_from_its_peers(cluster: Cluster, one_way: bool) -> None:
+def test_partitioning_the_etcd_leader_loses_no_writes(cluster: Cluster, one_way: bool) -> None:
     label = "one-way" if one_way else "cut-off"
     with Stream(cluster, label, pause_s=0.05) as stream:
         stream.flows()
@@ -155,7 +155,7 @@ def node_is(cluster: Cluster, node: str, status: str) -> bool:
     return next(item["status"] for item in conditions if item["type"] == "Ready") == status
 
 
-def test_nodes_cut_off_from_the_api_server(space: Cluster) -> None:
+def test_pods_on_partitioned_nodes_are_replaced_safely(space: Cluster) -> None:
     """A Deployment's pods are replaced elsewhere; a StatefulSet's only once nothing of the old ones can run."""
     cluster = space
     # A lease that met a store without a leader came late: its node may be held for lost a moment longer.
@@ -238,7 +238,7 @@ def test_traffic_goes_on_while_no_api_server_runs(demo: Demo, load: Any) -> None
     cluster.eventually(lambda: len(demo.ready_pods()), equals=3)
 
 
-def test_the_tests_of_the_page_work_as_written(space: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
+def test_examples_in_the_faults_guide_pass(space: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
     """The python block of docs/guides/testing/faults.md, test by test."""
     cluster = space
     page = (ROOT / "docs/guides/testing/faults.md").read_text(encoding="utf-8")

@@ -59,7 +59,7 @@ def play_through(page: Page) -> None:
 
 
 @pytest.mark.usefixtures("unrecorded")
-def test_a_rolling_update_and_a_node_crash_live_and_afterwards(
+def test_web_ui_shows_a_rollout_and_node_crash_live_and_recorded(
     cluster: Cluster, browser: Browser, tmp_path: Path
 ) -> None:
     space, context = ("-n", NAMESPACE), f"--context argosy-{cluster.name}"
@@ -122,7 +122,7 @@ def follow_the_rollout(page: Page) -> None:
 @pytest.mark.parametrize(
     "name", ["capacity", *(pytest.param(name, marks=pytest.mark.soak) for name in ("banner", "readiness"))]
 )
-def test_the_page_of_a_failed_test_names_its_operators_fault(browser: Browser, tmp_path: Path, name: str) -> None:
+def test_web_ui_of_a_failed_test_names_the_operator_bug(browser: Browser, tmp_path: Path, name: str) -> None:
     line = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "--argosy-cluster=api"]
     line += [f"--argosy-results={tmp_path}", f"tests/page/operators/{name}.py"]
     done = subprocess.run(line, cwd=ROOT, capture_output=True, text=True, check=False)

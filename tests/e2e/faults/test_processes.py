@@ -47,7 +47,7 @@ def stepped_down(cluster: Cluster, name: str) -> int:
     return Path(Layout(cluster.name).log(name)).read_text(errors="replace").count("lost the lease")
 
 
-def test_leaders_that_sleep_beyond_their_lease_do_nothing_twice(pair: Cluster) -> None:
+def test_leaders_paused_past_their_lease_do_not_duplicate_work(pair: Cluster) -> None:
     leases = ("kube-controller-manager", "kube-scheduler")
     old = [pair.eventually(lambda name=name: lease(pair, name)["holderIdentity"]) for name in leases]
     asleep = [pids(pair)[name] for name in old]
@@ -71,7 +71,7 @@ def test_leaders_that_sleep_beyond_their_lease_do_nothing_twice(pair: Cluster) -
     pair.delete("deployment", "web")
 
 
-def test_a_wrong_clock_shows_in_what_a_process_stamps_and_issues(pair: Cluster) -> None:
+def test_clock_skew_affects_timestamps_and_tokens(pair: Cluster) -> None:
     holder = lease(pair, "kube-scheduler")["holderIdentity"]
     before_s = parse_rfc3339(lease(pair, "kube-scheduler")["renewTime"])
 
@@ -109,7 +109,7 @@ def knows(cluster: Cluster, token: str) -> bool:
     return "system:serviceaccount:default:default" in done.stdout
 
 
-def test_a_full_disk_of_the_store(pair: Cluster) -> None:
+def test_full_etcd_disk_rejects_writes_and_loses_nothing(pair: Cluster) -> None:
     with Stream(pair, "full") as stream:
         stream.flows()
         with pair.chaos.fill_disk("etcd-1"):
@@ -136,7 +136,7 @@ def sleeper(name: str, **spec: Any) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
-def test_a_full_disk_of_a_node(pair: Cluster) -> None:
+def test_full_node_disk_causes_disk_pressure_and_eviction(pair: Cluster) -> None:
     greedy = "dd if=/dev/zero of=/large bs=1M count=16; sleep 3600"  # too little to end the shortage
     pair.apply(sleeper("greedy", script=greedy), sleeper("modest"))
     pair.wait("pod/modest", "condition=Ready")
@@ -227,7 +227,7 @@ def test_faults_outlive_the_supervisor_and_heal_without_it(pair: Cluster) -> Non
     pair.eventually(lambda: all(item.healthy for item in pair.processes().values()))
 
 
-def test_a_cluster_goes_with_its_faults(pair: Cluster) -> None:
+def test_cluster_with_active_faults_is_removed_completely(pair: Cluster) -> None:
     """The last test: nothing of faults keeps a cluster from being removed."""
     pair.eventually(lambda: all(item.healthy for item in pair.processes().values()))
     there, layout = pids(pair), Layout(pair.name)

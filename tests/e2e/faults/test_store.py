@@ -108,7 +108,7 @@ def test_a_power_cut_loses_nothing_acknowledged(three: Cluster, shadows: Path, c
 
 
 @pytest.mark.soak
-def test_the_test_above_notices_a_missing_sync(
+def test_power_loss_harness_detects_a_missing_fsync(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cluster_kubectl: str
 ) -> None:
     (tmp_path / "sitecustomize.py").write_text(LIES)
@@ -151,7 +151,7 @@ def test_a_corrupted_record_keeps_one_member_away_and_the_others_serve(three: Cl
 
 
 @pytest.mark.soak
-def test_an_empty_folder_is_no_way_back(three: Cluster, tmp_path: Path) -> None:
+def test_member_cannot_rejoin_with_an_empty_data_directory(three: Cluster, tmp_path: Path) -> None:
     """What only this member and one that is away had acknowledged would be missing."""
     three.eventually(lambda: healthy(three, *MEMBERS))
     data, aside = three.state / "stores" / "etcd-2", tmp_path / "etcd-2"

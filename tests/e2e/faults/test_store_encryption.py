@@ -64,7 +64,7 @@ def restart(cluster: Cluster, name: str) -> None:
     cluster.eventually(lambda: cluster.kubectl_result("get", "--raw", "/readyz").returncode, equals=0)
 
 
-def test_no_secret_is_in_the_stores_files(three: Cluster, encryption_file: Path) -> None:
+def test_secrets_are_encrypted_at_rest_across_key_rotation(three: Cluster, encryption_file: Path) -> None:
     secret, plain = MARK + "secret", MARK + "config"
     three.kubectl("create", "secret", "generic", "s", f"--from-literal=password={secret}")
     three.kubectl("create", "configmap", "c", f"--from-literal=text={plain}")
@@ -115,7 +115,9 @@ def unwell(cluster: Cluster) -> bool:
     return "[-]kms-providers failed" in done.stdout + done.stderr
 
 
-def test_a_vault_behind_a_plugin_comes_and_goes(three: Cluster, encryption_file: Path, tmp_path: Path) -> None:
+def test_kms_plugin_outage_rejects_new_secrets_until_it_returns(
+    three: Cluster, encryption_file: Path, tmp_path: Path
+) -> None:
     """The plug-in alone holds the key; without it nothing new is sealed, and all else goes on."""
     socket, secret = tmp_path / "kms.sock", MARK + "vault"
     create = ("create", "secret", "generic")

@@ -82,15 +82,13 @@ def answers(cluster: Cluster, who: str, url: str) -> None:
     cluster.eventually(lambda: run(asked, check=False).stdout.strip().partition("-")[0], equals=who, what=url)
 
 
-def test_a_pod_with_the_nodes_port_answers_at_the_machines(small: Cluster, ports: list[int]) -> None:
+def test_host_port_pod_is_reachable_through_a_port_mapping(small: Cluster, ports: list[int]) -> None:
     small.apply(OWN)
     answers(small, "own", f"http://127.0.0.1:{ports[0]}/")
     small.delete("pod", "own", "--now")
 
 
-def test_an_ingress_that_is_added_serves_what_was_there_and_goes_without_a_trace(
-    small: Cluster, ports: list[int]
-) -> None:
+def test_ingress_addon_serves_existing_ingresses_and_is_removed_cleanly(small: Cluster, ports: list[int]) -> None:
     layout, url = Layout(small.name), f"http://127.0.0.1:{ports[0]}/"
     small.wait("deployment/web", "condition=Available")
     before = configuration.current(layout)
@@ -120,7 +118,7 @@ def test_an_ingress_that_is_added_serves_what_was_there_and_goes_without_a_trace
     assert run(["curl", "-s", f"http://127.0.0.1:{former}/"], check=False).returncode == 7, "nobody listens there"
 
 
-def test_kinds_come_and_go_but_for_those_that_somebody_uses(small: Cluster) -> None:
+def test_removing_an_addon_keeps_crds_that_are_in_use(small: Cluster) -> None:
     small.argosy("addons add", "keda", "vpa")
     scaled = {"apiVersion": "keda.sh/v1alpha1", "kind": "ScaledObject", "metadata": {"name": "web"}}
     trigger = {"type": "cron", "metadata": {"timezone": "UTC", "start": "0 8 * * *", "end": "0 9 * * *"}}

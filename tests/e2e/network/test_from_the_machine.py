@@ -65,12 +65,12 @@ def test_node_ports_answer_at_every_node_and_where_they_are_published(
 
 
 @pytest.mark.parametrize("name", ["ports", "shop"])
-def test_an_url_that_is_printed_answers(cluster: Cluster, space: str, name: str) -> None:
+def test_service_url_prints_a_working_url(cluster: Cluster, space: str, name: str) -> None:
     (url,) = cluster.argosy("service url", name, "-n", space).split()
     answers(cluster, url)
 
 
-def test_a_service_of_the_cluster_alone_is_led_to_while_the_command_runs(cluster: Cluster, space: str) -> None:
+def test_service_url_forwards_to_a_cluster_ip_service_while_running(cluster: Cluster, space: str) -> None:
     line = [sys.executable, "-m", "argosy.cli", "service", "url", "inner", "-n", space, "--name", cluster.name]
     with subprocess.Popen(line, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as running:
         assert running.stdout is not None

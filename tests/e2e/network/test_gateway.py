@@ -37,7 +37,7 @@ def answers(cluster: Cluster, where: list[str]) -> None:
         cluster.eventually(lambda asked=asked: run(asked, check=False).stdout, equals="new\n", what=address)
 
 
-def test_gateways_keep_their_addresses_through_all_but_the_add_ons_removal(small: Cluster) -> None:
+def test_gateways_keep_their_addresses_until_the_addon_is_removed(small: Cluster) -> None:
     layout = Layout(small.name)
     small.kubectl("apply", "-f", str(ROOT / "deploy" / "examples" / "gateway.yaml"))
     small.eventually(lambda: len(addresses(small)), equals=2)

@@ -144,7 +144,7 @@ def test_tls_with_a_certificate_that_is_renewed(site: Site, tmp_path: Path) -> N
     assert site.ask("http://tls.test/a") == "308 https://tls.test/a"
 
 
-def test_policies_let_the_ingress_in_by_its_labels_and_nobody_else_at_its_address(site: Site) -> None:
+def test_network_policy_admits_the_ingress_by_label_not_by_address(site: Site) -> None:
     """The API server is in the same namespace of the LAN."""
     address = site.cluster.get("pods", "-n", site.space)["items"][0]["status"]["podIP"]
 
@@ -171,7 +171,7 @@ def test_policies_let_the_ingress_in_by_its_labels_and_nobody_else_at_its_addres
     site.cluster.delete("networkpolicy", "edge-only", "-n", site.space)
 
 
-def test_what_charts_ask_for_behind_a_password(site: Site) -> None:
+def test_rewrite_and_basic_auth_annotations(site: Site) -> None:
     """Paths of Grafana's documentation and KubeRay's chart, and a Secret that comes later than its Ingress."""
     asks = {"rewrite-target": "/$1", "auth-type": "basic", "auth-secret": "staff"}
     paths = [path("/grafana/?(.*)"), path("/raycluster/(.*)", "other", "Exact")]

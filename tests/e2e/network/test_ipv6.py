@@ -160,7 +160,7 @@ def test_the_api_server_reaches_pods_and_pods_reach_it(site: Site) -> None:
         site.answers_here([f"127.0.0.1:{port}"], "b")
 
 
-def test_names_lead_to_every_address_and_back(site: Site) -> None:
+def test_dns_resolves_every_address_forward_and_reverse(site: Site) -> None:
     def looked_up(name: str) -> str:
         return site.cluster.exec("a", "sh", "-c", f"nslookup {name} || true") + "\n"
 
@@ -227,7 +227,7 @@ def test_a_policy_holds_in_every_family_and_lets_the_ingress_in(site: Site) -> N
 
 
 @pytest.mark.soak
-def test_source_ranges_of_one_family_close_the_other(site: Site) -> None:
+def test_source_ranges_of_one_family_block_the_other(site: Site) -> None:
     def allow(*ranges: str) -> None:
         site.cluster.kubectl("patch", "service/web", "-p", json.dumps({"spec": {"loadBalancerSourceRanges": ranges}}))
 
@@ -241,7 +241,7 @@ def test_source_ranges_of_one_family_close_the_other(site: Site) -> None:
 
 
 @pytest.mark.soak
-def test_a_load_balancer_moves_with_all_its_addresses(site: Site) -> None:
+def test_load_balancer_fails_over_with_all_its_addresses(site: Site) -> None:
     def holder() -> str:
         return site.cluster.get("service", "web")["metadata"]["annotations"][BALANCER]
 
@@ -255,7 +255,7 @@ def test_a_load_balancer_moves_with_all_its_addresses(site: Site) -> None:
 
 
 @pytest.mark.soak
-def test_faults_of_links_hit_every_family(site: Site) -> None:
+def test_network_faults_affect_every_ip_family(site: Site) -> None:
     chaos, hosts = site.cluster.chaos, at(8080, site.ips("b"))
     with chaos.partition("node-1", from_=["node-2"]):
         assert site.ask("a", *hosts) == ["-"] * len(hosts)
@@ -283,7 +283,7 @@ def test_gateways_answer_in_every_family(site: Site) -> None:
 
 
 @pytest.mark.soak
-def test_every_node_tells_its_metrics(site: Site) -> None:
+def test_every_node_reports_metrics(site: Site) -> None:
     for node in site.cluster.get("nodes")["items"]:
         name = node["metadata"]["name"]
         assert list(map(family_of, site.node_ips(name))) == site.families
@@ -293,7 +293,7 @@ def test_every_node_tells_its_metrics(site: Site) -> None:
 
 
 @pytest.mark.soak
-def test_all_is_back_after_a_crash_and_a_restart(site: Site) -> None:
+def test_services_recover_after_a_crash_and_a_restart(site: Site) -> None:
     cluster = site.cluster
     for ending, starting in ((("node crash", "node-1"), ("node start", "node-1")), (("stop",), ("start",))):
         cluster.argosy(*ending)
@@ -302,7 +302,7 @@ def test_all_is_back_after_a_crash_and_a_restart(site: Site) -> None:
 
 
 @pytest.mark.soak
-def test_the_page_is_true(cluster_kubectl: str, tmp_path: Path) -> None:
+def test_ipv6_guide_works_as_written(cluster_kubectl: str, tmp_path: Path) -> None:
     cluster = Cluster.start(nodes=1, stores=1, ip_family="dual", kubectl=cluster_kubectl)
     try:
         type_page(cluster, environment(cluster, tmp_path), IPV6)

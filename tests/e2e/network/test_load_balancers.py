@@ -48,7 +48,7 @@ def test_a_load_balancer_answers_outside_and_moves_when_its_node_hangs(cluster: 
 
 
 @pytest.mark.soak
-def test_without_our_load_balancer_a_clouds_controller_finds_what_it_needs(cluster_kubectl: str) -> None:
+def test_external_cloud_controller_can_implement_load_balancers(cluster_kubectl: str) -> None:
     """The test plays the cloud: it asks the node as a load balancer would, and writes finalizer and status."""
     cluster = Cluster.start(nodes=1, stores=1, kubectl=cluster_kubectl)
     try:

@@ -87,7 +87,7 @@ def plugged(bare: Cluster) -> Cluster:
     return bare
 
 
-def test_nodes_and_pods_wait_for_a_plug_in_and_say_so(bare: Cluster) -> None:
+def test_nodes_and_pods_report_the_missing_cni_plugin(bare: Cluster) -> None:
     (ready,) = (item for item in bare.get("node", "node-1")["status"]["conditions"] if item["type"] == "Ready")
     assert (ready["status"], ready["message"]) == (
         "False",
@@ -100,25 +100,25 @@ def test_nodes_and_pods_wait_for_a_plug_in_and_say_so(bare: Cluster) -> None:
     assert "no network plug-in has put a configuration into its /etc/cni/net.d" in said
 
 
-def test_pods_of_the_plug_in_are_reached_and_reach_the_control_plane(plugged: Cluster) -> None:
+def test_pods_on_a_third_party_cni_and_the_control_plane_reach_each_other(plugged: Cluster) -> None:
     near = plugged.get("pod", "near")["status"]["podIP"]
     assert near.startswith("172.30.1.")
     plugged.eventually(lambda: asked(plugged, "near", "http://web"), equals="web")  # by DNS
     assert plugged.kubectl("get", "--raw", "/api/v1/namespaces/default/pods/near:8080/proxy/") == "near\n"
 
 
-def test_chained_plug_ins_get_ports_and_bandwidth(plugged: Cluster) -> None:
+def test_chained_cni_plugins_apply_host_ports_and_bandwidth(plugged: Cluster) -> None:
     url = f"http://{lan.address(plugged, '10.77.3.2')}:8099"
     plugged.eventually(lambda: run(["curl", "-s", "-m", "3", url], check=False).stdout, equals="web\n")
     assert "rate 10Mbit" in web.on_lan(plugged, "tc", "qdisc", member="node-2")
 
 
-def test_argosy_stands_back(plugged: Cluster) -> None:
+def test_cni_none_creates_no_bridge_routes_or_policy_tables(plugged: Cluster) -> None:
     shown = web.on_lan(plugged, "sh", "-c", "ip link; ip route; nft list tables", member="node-1")
     assert not [word for word in ("cni0", "proto 184", "table bridge argosy", "argosy-policy") if word in shown]
 
 
-def test_the_machine_is_left_alone(plugged: Cluster) -> None:
+def test_third_party_cni_does_not_modify_the_host(plugged: Cluster) -> None:
     assert not os.path.exists("/opt/cni/bin/stand-in") and not os.path.exists("/usr/lib/cni/stand-in")
     assert not os.path.exists("/etc/cni/net.d/10-own.conflist")
     with open(f"/proc/{plugged.processes()['node-1'].pid}/cgroup", encoding="ascii") as file:
@@ -128,14 +128,14 @@ def test_the_machine_is_left_alone(plugged: Cluster) -> None:
 
 
 @pytest.mark.soak
-def test_the_plug_in_outlives_a_crash(plugged: Cluster) -> None:
+def test_third_party_cni_works_after_a_node_crash(plugged: Cluster) -> None:
     plugged.argosy("node crash", "node-2")
     plugged.argosy("node start", "node-2")
     plugged.eventually(lambda: asked(plugged, "near", "http://web"), equals="web", timeout_s=90)
 
 
 @pytest.mark.soak
-def test_a_machine_that_joins_leaves_network_and_services_to_others(tmp_path: Path) -> None:
+def test_joined_machine_sets_up_no_cni_or_kube_proxy(tmp_path: Path) -> None:
     with segment("oc", 2, tmp_path) as machines:
         server, node = machines[1], machines[2]
         untouched = node.network()

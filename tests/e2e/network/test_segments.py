@@ -61,7 +61,7 @@ def curl(*arguments: str) -> str:
     return run(["curl", "-sf", "-m", "3", *arguments], check=False).stdout.strip()
 
 
-def test_pods_reach_each_other_through_the_tunnel_and_only_so(parted: Cluster) -> None:
+def test_pods_on_different_subnets_connect_only_through_the_tunnel(parted: Cluster) -> None:
     parted.eventually(lambda: asked(parted, "near", "http://web/cgi-bin/who"), equals=address(parted, "near"))
     assert (
         parted.exec("web", "sh", "-c", f"wget -qO- http://{url_host(address(parted, 'near'))}:8080/large | wc -c")
@@ -78,12 +78,12 @@ def test_pods_reach_each_other_through_the_tunnel_and_only_so(parted: Cluster) -
     assert "100% packet loss" in web.on_lan(parted, "sh", "-c", ping, member="node-1")
 
 
-def test_dns_and_the_api_server_are_reached_from_afar_and_reach_there(parted: Cluster) -> None:
+def test_dns_and_api_server_proxy_work_across_subnets(parted: Cluster) -> None:
     parted.eventually(lambda: asked(parted, "web", "http://web.default.svc.cluster.local"), equals="web")
     assert parted.kubectl("get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/") == "web\n"
 
 
-def test_node_ports_and_load_balancers_lead_across(parted: Cluster) -> None:
+def test_node_ports_and_load_balancers_work_across_subnets(parted: Cluster) -> None:
     near, far, machine = (on_lan(parted, ip) for ip in ("10.77.3.1", "10.77.8.2", "10.77.0.2"))
     port = parted.get("service", "web")["spec"]["ports"][0]["nodePort"]
     parted.eventually(lambda: curl(f"http://{url_host(near)}:{port}/cgi-bin/who"), equals=near)
@@ -93,14 +93,14 @@ def test_node_ports_and_load_balancers_lead_across(parted: Cluster) -> None:
     parted.eventually(lambda: curl(f"{url}/cgi-bin/who"), equals=machine, timeout_s=60)
 
 
-def test_an_ingress_leads_across(parted: Cluster) -> None:
+def test_ingress_works_across_subnets(parted: Cluster) -> None:
     parted.kubectl("create", "ingress", "web", "--rule=web.test/*=web:80")
     edge = on_lan(parted, "10.77.2.1")
     parted.eventually(lambda: curl("-H", "Host: web.test", f"http://{url_host(edge)}"), equals="web")
 
 
 @pytest.mark.soak
-def test_policies_know_pods_of_another_segment(parted: Cluster) -> None:
+def test_network_policy_selects_pods_on_another_subnet(parted: Cluster) -> None:
     rule = {"from": [{"podSelector": {"matchLabels": {"trusted": "yes"}}}]}
     spec = {"podSelector": {"matchLabels": {"app": "web"}}, "ingress": [rule]}
     parted.apply(
@@ -115,7 +115,7 @@ def test_policies_know_pods_of_another_segment(parted: Cluster) -> None:
 
 
 @pytest.mark.soak
-def test_faults_hit_the_tunnel(parted: Cluster) -> None:
+def test_network_faults_affect_tunnel_traffic(parted: Cluster) -> None:
     with parted.chaos.partition("node-1", from_=["node-2"]):
         assert asked(parted, "near", "http://web") == ""
     parted.eventually(lambda: asked(parted, "near", "http://web"), equals="web")
@@ -128,7 +128,7 @@ def test_faults_hit_the_tunnel(parted: Cluster) -> None:
 
 
 @pytest.mark.soak
-def test_machines_tunnel_throughout_on_request_also_a_control_plane_that_is_a_node(tmp_path: Path) -> None:
+def test_tunnel_can_be_forced_between_machines_on_one_subnet(tmp_path: Path) -> None:
     with segment("vx", 2, tmp_path) as machines:
         server, other = machines[1], machines[2]
         beside = replace(server, name=f"{server.name}-node")

@@ -18,7 +18,7 @@ from tests.e2e import web
 from tests.e2e.conftest import in_node
 
 
-def test_local_node_ports_and_names(cluster: Cluster) -> None:
+def test_local_node_ports_and_dns_names_of_services(cluster: Cluster) -> None:
     with web.namespace(cluster, "service-kinds") as space:
         cluster.apply(web.deployment(space, replicas=1))
         cluster.apply(web.service(space, type="LoadBalancer", externalTrafficPolicy="Local"))
@@ -242,7 +242,7 @@ def test_session_affinity_keeps_a_client_with_one_pod(traffic: Traffic) -> None:
         assert set(traffic.answers(client, sticky)) == set(first), "what else the client does changes nothing"
 
 
-def test_a_udp_service_reaches_every_pod_and_leaves_one_that_goes(traffic: Traffic) -> None:
+def test_udp_service_reaches_every_pod_and_drops_a_removed_one(traffic: Traffic) -> None:
     address = traffic.serve("datagrams", ports=[{"protocol": "UDP", "port": 53, "targetPort": 9053}])
 
     def ask(*ports: int) -> list[str]:
@@ -306,7 +306,7 @@ def test_local_external_traffic_keeps_the_clients_address(traffic: Traffic) -> N
     cluster.eventually(seen, equals={("web-a", own), ("web-b", own)})
 
 
-def test_the_api_server_leads_to_pods_services_and_nodes(cluster: Cluster) -> None:
+def test_api_server_proxies_to_pods_services_and_nodes(cluster: Cluster) -> None:
     with web.namespace(cluster, "proxied") as space, _kubectl_proxy(cluster) as address:
         cluster.apply(web.deployment(space, replicas=1), web.service(space))
         cluster.wait("deployment/web", "condition=Available", "-n", space, timeout_s=60)

@@ -81,7 +81,7 @@ def complaint(case: Case, pods: Pods) -> str:
 
 
 @pytest.mark.parametrize("case", ALL, ids=[case.name for case in ALL])
-def test_a_pod_fares_as_on_any_node(pods: Pods, case: Case) -> None:
+def test_pod_behaves_as_on_a_kubernetes_node(pods: Pods, case: Case) -> None:
     last = complaint(case, pods)
 
     def as_wanted() -> bool:

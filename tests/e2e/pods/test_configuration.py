@@ -23,7 +23,7 @@ def read(cluster: Cluster, command: str) -> str:
     return cluster.exec("reader", "sh", "-c", command, namespace=SPACE)
 
 
-def test_files_follow_and_environment_stays(cluster: Cluster, space: str) -> None:
+def test_config_changes_update_mounted_files_but_not_environment(cluster: Cluster, space: str) -> None:
     cluster.kubectl("create", "configmap", "config", "-n", space, "--from-literal=colour=red", "--from-literal=a=b")
     cluster.kubectl("create", "secret", "generic", "secret", "-n", space, "--from-literal=password=first")
     volumes = [
@@ -75,7 +75,7 @@ def test_files_follow_and_environment_stays(cluster: Cluster, space: str) -> Non
     assert read(cluster, "echo $COLOUR $PASSWORD") == "red first\n"
 
 
-def test_immutable_ones_do_not_change(cluster: Cluster, space: str) -> None:
+def test_immutable_config_maps_and_secrets_reject_updates(cluster: Cluster, space: str) -> None:
     for kind, more in (("ConfigMap", {"data": {"a": "b"}}), ("Secret", {"stringData": {"a": "b"}})):
         metadata = {"name": "fixed", "namespace": space}
         cluster.apply({"apiVersion": "v1", "kind": kind, "metadata": metadata, "immutable": True, **more})
@@ -87,7 +87,7 @@ def test_immutable_ones_do_not_change(cluster: Cluster, space: str) -> None:
         cluster.delete(kind, "fixed", "-n", space)
 
 
-def test_secrets_are_for_those_who_may_read_them(cluster: Cluster, space: str) -> None:
+def test_view_role_cannot_read_secrets(cluster: Cluster, space: str) -> None:
     cluster.kubectl("create", "secret", "generic", "closed", "-n", space, "--from-literal=password=x")
     cluster.kubectl("create", "rolebinding", "viewer", "-n", space, "--clusterrole=view", "--user=jane")
     for name, allowed in (("configmaps", "yes"), ("secrets", "no")):

@@ -163,7 +163,7 @@ def runs(uid: str) -> bool:
 
 
 @pytest.mark.parametrize("before", [(), ("--grace-period=100",)])
-def test_a_pod_that_is_deleted_by_force_does_not_run_on(space: Cluster, before: tuple[str, ...]) -> None:
+def test_force_deleted_pod_is_killed(space: Cluster, before: tuple[str, ...]) -> None:
     """Though it has much time, is ending already, and does not listen to SIGTERM."""
     name = "stubborn-too" if before else "stubborn"
     space.apply(pod(name, container("main", f"trap '' TERM; {UNTIL_TERM}"), terminationGracePeriodSeconds=100))

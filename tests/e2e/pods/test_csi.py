@@ -95,7 +95,7 @@ def mounted(cluster: Cluster) -> list[str]:
     return [line for line in table.splitlines() if "kubernetes.io~csi" in line or "volume-subpaths/data" in line]
 
 
-def test_what_a_driver_mounts_reaches_pods_and_is_taken_away_again(cluster: Cluster, driver: None) -> None:
+def test_csi_volume_is_mounted_into_pods_and_unmounted(cluster: Cluster, driver: None) -> None:
     start_user(cluster, "first")
     shell(cluster, "first", "echo kept > /part/file; touch /inline/file")
     assert shell(cluster, "driver", f"stat -c '%u %g' {KUBELET}/plugins/{SPACE}/vol-1/part/file") == "1000 2000\n"

@@ -144,7 +144,7 @@ def late(cluster: Cluster, registry: Registry) -> Iterator[str]:
 
 
 @needs_registry
-def test_an_image_that_the_registry_lacks(cluster: Cluster, late: str) -> None:
+def test_image_missing_from_the_registry_causes_pull_backoff(cluster: Cluster, late: str) -> None:
     assert "public.test/late:v1" in late
     told(
         cluster,
@@ -182,7 +182,7 @@ def test_a_private_registry_needs_a_pull_secret(cluster: Cluster, tmp_path: Path
 
 
 @needs_registry
-def test_providers_give_logins_to_a_node_or_to_an_account(
+def test_credential_providers_authenticate_by_node_or_service_account(
     cluster: Cluster, tmp_path: Path, pod: Callable[..., str]
 ) -> None:
     named, rbac = {"metadata": {"name": "puller", "namespace": "default"}}, "rbac.authorization.k8s.io"
@@ -212,7 +212,7 @@ def test_providers_give_logins_to_a_node_or_to_an_account(
 
 
 @needs_registry
-def test_a_mirror_whose_password_nodes_know(cluster: Cluster, tmp_path: Path, pod: Callable[..., str]) -> None:
+def test_pull_through_an_authenticated_mirror(cluster: Cluster, tmp_path: Path, pod: Callable[..., str]) -> None:
     known = Registry(cluster, tmp_path / "registry", private=True, port=KNOWN_PORT)
     try:
         known.push("cache/team/app", "v1", image("", "mirrored"))
@@ -235,7 +235,7 @@ def test_archives_are_loaded_and_run(cluster: Cluster, tmp_path: Path, form: str
     assert (len(listed), having) == (3, [NODE])
 
 
-def test_one_platform_of_an_image_that_is_published_for_many(
+def test_loading_a_multi_platform_image_picks_the_nodes_platform(
     cluster: Cluster, tmp_path: Path, pod: Callable[..., str]
 ) -> None:
     name, published = "loaded.test/pulled:v1", ("386", "amd64", "arm64")
@@ -266,7 +266,7 @@ def test_archives_that_are_broken_are_refused(cluster: Cluster, tmp_path: Path) 
 
 @needs_registry
 @pytest.mark.usefixtures("late")
-def test_an_image_that_the_registry_has_later(cluster: Cluster) -> None:
+def test_pull_succeeds_once_the_image_is_pushed(cluster: Cluster) -> None:
     """The last one here, as the pause has passed meanwhile."""
     assert word(cluster, "late") == "late"
 
@@ -279,7 +279,7 @@ def with_files(reference: str, *mounts: dict) -> dict:
 
 
 @needs_registry
-def test_an_image_is_a_volume(cluster: Cluster, registry: Registry, pod: Callable[..., str]) -> None:
+def test_image_volume_is_mounted_read_only(cluster: Cluster, registry: Registry, pod: Callable[..., str]) -> None:
     """One of more layers than the kernel takes by their whole paths."""
     layers = [oci.Layer(files={f"parts/{number}": (b"", 0o644)}).tar() for number in range(60)]
     registry.push("files", "v1", oci.Image([""], [*image("", "in a volume").layers, *layers], {}))

@@ -47,7 +47,7 @@ def says(cluster: Cluster, word: str) -> None:
     cluster.eventually(lambda: cluster.kubectl("logs", "-n", SPACE, MIRROR).startswith(f"{word} on {MIRROR}"))
 
 
-def test_a_static_pod_follows_its_file_and_not_its_mirror(cluster: Cluster, put: Callable[[str], None]) -> None:
+def test_static_pod_follows_its_manifest_not_its_mirror_pod(cluster: Cluster, put: Callable[[str], None]) -> None:
     put("first")
     says(cluster, "first")
     cluster.exec(MIRROR, "touch", "/tmp/mark", namespace=SPACE)
@@ -60,7 +60,7 @@ def test_a_static_pod_follows_its_file_and_not_its_mirror(cluster: Cluster, put:
 
 
 @pytest.mark.soak
-def test_a_static_pod_starts_on_a_node_that_boots_alone(cluster: Cluster, put: Callable[[str], None]) -> None:
+def test_static_pod_starts_without_the_api_server(cluster: Cluster, put: Callable[[str], None]) -> None:
     put("alone")
     says(cluster, "alone")
     with cluster.chaos.partition(NODE, from_=["apiserver-1"]):
@@ -90,7 +90,7 @@ def test_a_node_is_debugged(cluster: Cluster, space: str, profile: str, script: 
     cluster.eventually(lambda: cluster.kubectl("logs", "-n", space, pod).strip(), equals=NODE)
 
 
-def test_a_pod_has_its_own_users_or_does_not_run(cluster: Cluster, space: str) -> None:
+def test_pod_runs_in_a_user_namespace_or_not_at_all(cluster: Cluster, space: str) -> None:
     """Which of them, the machine's containerd decides."""
     script = "cat /proc/self/uid_map; touch /v/file; stat -c %u:%g /v/file /var/run/secrets/*/*/..data/token"
     main = {

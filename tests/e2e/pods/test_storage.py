@@ -72,7 +72,7 @@ def events(cluster: Cluster, name: str) -> str:
     return "\n".join(event["message"] for event in found)
 
 
-def test_data_outlives_the_pod_and_goes_with_the_claim(cluster: Cluster, space: str) -> None:
+def test_data_survives_the_pod_and_is_deleted_with_the_pvc(cluster: Cluster, space: str) -> None:
     cluster.apply(claim("data"))
     cluster.eventually(lambda: "waiting for first consumer to be created before binding" in events(cluster, "data"))
     assert cluster.get("pvc", "data", "-n", space)["status"]["phase"] == "Pending"
@@ -143,7 +143,7 @@ def by_path(name: str, **spec: object) -> Json:
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": full}
 
 
-def test_a_volume_made_by_hand_and_one_of_the_pods_own(cluster: Cluster, space: str) -> None:
+def test_static_pv_and_generic_ephemeral_volume(cluster: Cluster, space: str) -> None:
     by_hand = by_path("e2e-by-hand", persistentVolumeReclaimPolicy="Recycle")
     template = {"metadata": {"labels": {"of": "pod"}}, "spec": claim("x")["spec"]}
     security = {"fsGroup": 2000, "runAsUser": 1000}
@@ -171,7 +171,7 @@ def test_a_volume_made_by_hand_and_one_of_the_pods_own(cluster: Cluster, space: 
     shutil.rmtree(folder)
 
 
-def test_a_bound_volume_outlives_its_deletion_until_its_claim_goes(cluster: Cluster, space: str) -> None:
+def test_bound_pv_is_protected_until_its_pvc_is_deleted(cluster: Cluster, space: str) -> None:
     cluster.apply(by_path("e2e-bound"), by_path("e2e-free"))
     cluster.apply(claim("bound", storageClassName="", volumeName="e2e-bound"))
     cluster.wait("pvc/bound", "jsonpath={.status.phase}=Bound", "-n", space)
@@ -188,7 +188,7 @@ def test_a_bound_volume_outlives_its_deletion_until_its_claim_goes(cluster: Clus
     cluster.wait("pv/e2e-bound", "delete")  # nothing holds the volume any more
 
 
-def test_pods_say_which_claim_they_wait_for(cluster: Cluster, space: str) -> None:
+def test_pod_events_report_unbound_and_missing_pvcs(cluster: Cluster, space: str) -> None:
     cluster.apply(claim("never", storageClassName="no-such-class"))
     cluster.apply(pod("waits", "true", of_claim("never")), pod("misses", "true", of_claim("missing")))
     cluster.eventually(lambda: "pod has unbound immediate PersistentVolumeClaims" in events(cluster, "waits"))

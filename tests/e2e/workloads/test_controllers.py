@@ -101,7 +101,7 @@ def test_a_rollout_is_paused_resumed_undone_and_found_stuck(space: Cluster) -> N
     assert conditions(space.get("deployment", "web", *SPACE))["Progressing"] == ("True", "NewReplicaSetAvailable")
 
 
-def test_endpoints_that_people_write_are_mirrored(space: Cluster) -> None:
+def test_manual_endpoints_are_mirrored_to_endpoint_slices(space: Cluster) -> None:
     metadata = {"name": "outside", "namespace": "workloads"}
     ports = [{"name": "http", "port": 8080}]
     spec = {"ports": [{"name": "http", "port": 80}]}
@@ -128,7 +128,7 @@ def test_endpoints_that_people_write_are_mirrored(space: Cluster) -> None:
     space.wait("endpoints/outside", "delete", *SPACE)
 
 
-def test_who_is_not_placed_is_told_why(space: Cluster) -> None:
+def test_unscheduled_pods_report_the_reason(space: Cluster) -> None:
     space.apply(
         pod("big", container={"resources": {"requests": {"cpu": "9999"}}}),
         pod("gated", schedulingGates=[{"name": "example.com/wait"}]),
@@ -157,7 +157,7 @@ def test_who_is_not_placed_is_told_why(space: Cluster) -> None:
     space.delete("pod", "big", "gated", "elsewhere", *SPACE, "--now")
 
 
-def test_an_owner_is_deleted_in_three_ways(space: Cluster) -> None:
+def test_background_foreground_and_orphan_deletion(space: Cluster) -> None:
     def owned(cascade: str) -> list[dict[str, Any]]:
         """What is left of the only dependent when its owner has gone so."""
         space.kubectl("create", "configmap", "owner", *SPACE)
@@ -177,7 +177,7 @@ def test_an_owner_is_deleted_in_three_ways(space: Cluster) -> None:
     space.eventually(lambda: space.get("configmaps", *SPACE, "-l", "kid=yes")["items"], equals=[])
 
 
-def test_a_namespace_says_what_keeps_it(cluster: Cluster) -> None:
+def test_terminating_namespace_reports_remaining_finalizers(cluster: Cluster) -> None:
     namespaces.create(cluster, "kept")
     held = {"name": "x", "namespace": "kept", "finalizers": ["example.com/hold"]}
     cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": held})

@@ -82,7 +82,7 @@ def watching(cluster: Cluster) -> Iterator[list[Json]]:
         reader.join()
 
 
-def test_each_node_has_one(space: Cluster) -> None:
+def test_every_node_runs_one_daemon_pod(space: Cluster) -> None:
     space.apply(daemon_set("agent"))
     space.kubectl("rollout", "status", "ds/agent", *SPACE, "--timeout=60s")
     assert set(places(space)) == NODES
@@ -91,7 +91,7 @@ def test_each_node_has_one(space: Cluster) -> None:
 
 
 @pytest.mark.soak
-def test_a_node_that_joins_gets_one(space: Cluster) -> None:
+def test_new_node_gets_a_daemon_pod(space: Cluster) -> None:
     """As docs/kubernetes/workloads.md shows it, and what becomes of it when the node leaves."""
     space.argosy("node add", EXTRA)
     try:
@@ -120,7 +120,7 @@ def test_a_pod_that_is_lost_comes_back_on_its_node(space: Cluster) -> None:
         space.kubectl("uncordon", "node-2")
 
 
-def test_an_update_goes_node_by_node_and_back(space: Cluster) -> None:
+def test_rolling_update_goes_node_by_node_and_rolls_back(space: Cluster) -> None:
     with watching(space) as seen:
         space.kubectl("set", "image", "ds/agent", f"c={NEW}", *SPACE)
         space.kubectl("rollout", "status", "ds/agent", *SPACE, "--timeout=60s")
@@ -143,7 +143,7 @@ def test_an_update_goes_node_by_node_and_back(space: Cluster) -> None:
     assert numbers == {1, 3, 4}
 
 
-def test_labels_and_taints_decide_where(space: Cluster) -> None:
+def test_node_selector_and_taints_decide_daemon_pod_placement(space: Cluster) -> None:
     space.apply(daemon_set("special", nodeSelector={"disk": "fast"}))
     space.eventually(lambda: space.get("ds", "special", *SPACE)["status"].get("observedGeneration"), equals=1)
     assert space.get("ds", "special", *SPACE)["status"]["desiredNumberScheduled"] == 0

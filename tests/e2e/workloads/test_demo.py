@@ -155,7 +155,7 @@ def test_a_killed_container_is_restarted(probed: Demo) -> None:
     cluster.eventually(lambda: len(probed.ready_pods()), equals=2)
 
 
-def test_readiness_decides_who_is_asked(probed: Demo) -> None:
+def test_unready_pod_gets_no_service_traffic(probed: Demo) -> None:
     cluster = probed.cluster
     name = probed.ready_pods()[0]["metadata"]["name"]
     url = f"http://{probed.vip()}:{probed.vip_port()}/"

@@ -48,7 +48,7 @@ def condition(pod: dict[str, Any], kind: str) -> dict[str, Any]:
     return next((item for item in pod["status"].get("conditions", ()) if item["type"] == kind), {})
 
 
-def test_a_budget_holds_a_drain_and_lets_it_go_on(space: Cluster) -> None:
+def test_pdb_blocks_a_drain_until_disruption_is_allowed(space: Cluster) -> None:
     labels = {"app": "web"}
     # Both replicas on one node, which they prefer, so that draining it must move them one after the other.
     affinity = {
@@ -103,7 +103,7 @@ def test_a_budget_holds_a_drain_and_lets_it_go_on(space: Cluster) -> None:
         space.kubectl("uncordon", NODE)
 
 
-def test_an_important_pod_pushes_a_lesser_one_off_a_full_node(space: Cluster) -> None:
+def test_higher_priority_pod_preempts_a_lower_priority_one(space: Cluster) -> None:
     node = space.get("node", NODE)
     cpus = node["status"]["allocatable"]["cpu"]
     milli = int(cpus[:-1]) if cpus.endswith("m") else int(cpus) * 1000

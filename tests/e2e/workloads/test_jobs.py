@@ -110,14 +110,14 @@ def test_a_job_runs_to_completion(jobs: Cluster) -> None:
     jobs.eventually(told)
 
 
-def test_each_index_of_a_job_knows_itself(jobs: Cluster) -> None:
+def test_indexed_job_pods_get_their_index_and_hostname(jobs: Cluster) -> None:
     jobs.wait("job/indexed", "condition=Complete", *SPACE)
     assert jobs.get("job", "indexed", *SPACE)["status"]["completedIndexes"] == "0-2"
     logs = [jobs.kubectl("logs", pod["metadata"]["name"], *SPACE).strip() for pod in pods(jobs, "indexed")]
     assert sorted(logs) == ["0 indexed-0", "1 indexed-1", "2 indexed-2"]
 
 
-def test_a_policy_or_a_deadline_ends_a_job(jobs: Cluster) -> None:
+def test_pod_failure_policy_or_deadline_fails_a_job(jobs: Cluster) -> None:
     wanted = {"FailureTarget": "PodFailurePolicy", "Failed": "PodFailurePolicy"}
     jobs.eventually(lambda: conditions(jobs, "fatal"), equals=wanted)
     assert len(pods(jobs, "fatal")) == 1
@@ -126,7 +126,7 @@ def test_a_policy_or_a_deadline_ends_a_job(jobs: Cluster) -> None:
     jobs.eventually(lambda: pods(jobs, "late"), equals=[])
 
 
-def test_a_finished_job_goes_with_its_pods(jobs: Cluster) -> None:
+def test_finished_job_is_deleted_with_its_pods(jobs: Cluster) -> None:
     jobs.wait("job/passing", "delete", *SPACE)
     jobs.eventually(lambda: pods(jobs, "passing"), equals=[])
 
@@ -143,7 +143,7 @@ def test_a_job_is_suspended_and_resumed(jobs: Cluster) -> None:
     jobs.eventually(lambda: conditions(jobs, "held"), equals={"Suspended": "JobSuspended"})
 
 
-def test_a_cron_job_lends_its_template(jobs: Cluster) -> None:
+def test_job_is_created_from_a_cron_job(jobs: Cluster) -> None:
     clients.need(21, "a CronJob of batch/v1")
     jobs.kubectl("create", "job", "by-hand", "--from=cronjob/nightly", *SPACE)
     jobs.wait("job/by-hand", "condition=Complete", *SPACE)
@@ -157,14 +157,14 @@ def test_a_cron_job_lends_its_template(jobs: Cluster) -> None:
     assert bad.returncode == 1 and "end of range (61) above maximum (59): 61" in bad.stderr
 
 
-def test_a_failing_job_is_tried_again_and_gives_up(jobs: Cluster) -> None:
+def test_failing_job_is_retried_up_to_its_backoff_limit(jobs: Cluster) -> None:
     wanted = {"FailureTarget": "BackoffLimitExceeded", "Failed": "BackoffLimitExceeded"}
     jobs.eventually(lambda: conditions(jobs, "failing"), equals=wanted, timeout_s=90)
     assert jobs.get("job", "failing", *SPACE)["status"]["failed"] == 2
     assert len(pods(jobs, "failing")) == 2
 
 
-def test_a_cron_job_makes_jobs_whose_pods_run_to_their_end(jobs: Cluster) -> None:
+def test_cron_job_creates_jobs_that_complete(jobs: Cluster) -> None:
     def ran() -> bool:
         """All of it at one go, as the next minute's Job takes this one's place."""
         made = next(iter(made_by(jobs, "ticking").values()), None)
@@ -183,7 +183,7 @@ def test_a_cron_job_makes_jobs_whose_pods_run_to_their_end(jobs: Cluster) -> Non
 
 
 @pytest.mark.soak
-def test_a_cron_job_forbids_two_keeps_one_and_is_suspended(jobs: Cluster) -> None:
+def test_cron_job_forbid_policy_history_limit_and_suspend(jobs: Cluster) -> None:
     """A Job is named after its minute, so the second one comes in the next, which takes three minutes in all."""
     jobs.apply(cron_job("blocked", "sleep 600", concurrencyPolicy="Forbid"))
     first = set(jobs.eventually(lambda: made_by(jobs, "ticking")))

@@ -107,7 +107,7 @@ def database(cluster: Cluster, redis_image: str) -> Iterator[Database]:
     namespaces.delete(cluster, NAMESPACE)
 
 
-def test_pods_came_one_after_the_other(database: Database) -> None:
+def test_ordered_ready_pods_are_created_in_order(database: Database) -> None:
     """OrderedReady: each was made when the one before it had been ready."""
     pods = database.pods()
 
@@ -166,7 +166,7 @@ def test_data_outlives_a_crash_of_the_node(database: Database) -> None:
 
 
 @pytest.mark.soak
-def test_data_outlives_shrinking_and_growing(database: Database) -> None:
+def test_data_survives_scaling_down_and_up(database: Database) -> None:
     volumes = database.volumes()
     database.cluster.kubectl("scale", "sts/db", "--replicas=1", *SPACE)
     database.cluster.eventually(lambda: database.ready("db-0"))
@@ -176,7 +176,7 @@ def test_data_outlives_shrinking_and_growing(database: Database) -> None:
     database.cluster.eventually(lambda: database.answer_by_name(*PODS))
 
 
-def test_a_partition_holds_an_update_back_and_undo_takes_it_away(database: Database) -> None:
+def test_partition_limits_a_rolling_update_and_undo_reverts_it(database: Database) -> None:
     cluster = database.cluster
     held = {"spec": {"updateStrategy": {"rollingUpdate": {"partition": 2}}}}
     cluster.kubectl("patch", "sts", "db", *SPACE, "-p", json.dumps(held))

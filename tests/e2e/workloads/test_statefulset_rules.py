@@ -73,7 +73,7 @@ def claims(cluster: Cluster, name: str) -> dict[str, str]:
     return {claim["metadata"]["name"]: claim["spec"].get("volumeName", "") for claim in found}
 
 
-def test_parallel_pods_come_and_go_at_once_ready_or_not(space: Cluster) -> None:
+def test_parallel_policy_scales_without_waiting_for_readiness(space: Cluster) -> None:
     space.eventually(lambda: pods(space, "burst"), equals=dict.fromkeys(("burst-0", "burst-1", "burst-2"), "Running"))
     assert "readyReplicas" not in space.get("sts", "burst", *SPACE)["status"]
     space.kubectl("scale", "sts/burst", "--replicas=1", *SPACE)
@@ -81,7 +81,7 @@ def test_parallel_pods_come_and_go_at_once_ready_or_not(space: Cluster) -> None:
     space.delete("sts", "burst", *SPACE)
 
 
-def test_pods_go_from_the_highest_and_take_their_volumes_along(space: Cluster) -> None:
+def test_scale_down_deletes_pods_and_pvcs_from_the_highest_ordinal(space: Cluster) -> None:
     """Each pod is held as it goes, so that the next one would be seen to go too early."""
     space.eventually(lambda: pods(space, "line"), equals=dict.fromkeys(("line-0", "line-1", "line-2"), "Running"))
     volumes = claims(space, "line")

@@ -153,7 +153,7 @@ def test_cause_evidence_and_next_command(broken: Cluster, case: Case) -> None:
     assert finding_of(broken, case).advice
 
 
-def test_a_namespace_is_told_with_its_root_cause_first(broken: Cluster) -> None:
+def test_namespace_report_lists_the_root_cause_first(broken: Cluster) -> None:
     for case in CASES[:3]:
         finding_of(broken, case)
 
@@ -170,14 +170,14 @@ def test_a_namespace_is_told_with_its_root_cause_first(broken: Cluster) -> None:
     broken.eventually(check, timeout_s=30)
 
 
-def test_what_is_well_is_said_to_be(broken: Cluster) -> None:
+def test_healthy_service_is_reported_healthy(broken: Cluster) -> None:
     broken.eventually(lambda: told(broken, "network svc/private").is_well)
     done = why(broken, "SVC", "Private", "-n", "broken-network")
     assert done.returncode == 0
     assert "is well: 1 of 1 pod behind it ready; NetworkPolicy only-web lets in only pods with app=web" in done.stdout
 
 
-def test_each_next_command_works(broken: Cluster, tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_every_suggested_command_works(broken: Cluster, tmp_path_factory: pytest.TempPathFactory) -> None:
     """The last of this file, as it mends things."""
     typed = {**environment(broken, tmp_path_factory.mktemp("why")), "KUBE_EDITOR": "true"}
     pki = broken.state / "pki"

@@ -41,7 +41,7 @@ def run(body: Callable[[MemoryApi, MemoryNetwork, Client], Awaitable[None]]) -> 
 
 
 @scene(run)
-async def test_errors_are_the_servers(_api: MemoryApi, _network: MemoryNetwork, client: Client) -> None:
+async def test_errors_carry_the_servers_status(_api: MemoryApi, _network: MemoryNetwork, client: Client) -> None:
     maps = client.resource("", "v1", "configmaps")
     with pytest.raises(errors.ApiError) as missing:
         await maps.get("x", namespace="default")
@@ -54,7 +54,7 @@ async def test_errors_are_the_servers(_api: MemoryApi, _network: MemoryNetwork, 
 
 
 @scene(run)
-async def test_reads_go_to_the_next_server_and_writes_do_when_asked_again(
+async def test_reads_fail_over_at_once_and_writes_on_the_next_call(
     api: MemoryApi, network: MemoryNetwork, client: Client
 ) -> None:
     maps = client.resource("", "v1", "configmaps")
@@ -73,9 +73,7 @@ async def test_reads_go_to_the_next_server_and_writes_do_when_asked_again(
 
 
 @scene(run)
-async def test_a_server_that_hangs_is_left_for_the_next_one(
-    api: MemoryApi, network: MemoryNetwork, client: Client
-) -> None:
+async def test_client_fails_over_from_a_hung_server(api: MemoryApi, network: MemoryNetwork, client: Client) -> None:
     maps = client.resource("", "v1", "configmaps")
 
     async def hang(_body: bytes, _call: Call) -> bytes:
@@ -101,9 +99,7 @@ async def test_a_collection_is_deleted_in_one_call(api: MemoryApi, _network: Mem
 
 
 @scene(run)
-async def test_conflicts_are_tried_again_and_then_raised(
-    api: MemoryApi, _network: MemoryNetwork, client: Client
-) -> None:
+async def test_conflicts_are_retried_and_then_raised(api: MemoryApi, _network: MemoryNetwork, client: Client) -> None:
     maps = client.resource("", "v1", "configmaps")
     api.put("configmaps", config_map("x"))
     attempts = 0
@@ -124,7 +120,7 @@ async def test_conflicts_are_tried_again_and_then_raised(
 
 
 @scene(run)
-async def test_reads_are_tried_again_while_patience_lasts(
+async def test_reads_are_retried_until_the_timeout_but_writes_are_not(
     api: MemoryApi, network: MemoryNetwork, _client: Client
 ) -> None:
     client = Client(network.host("one"), ["a:6444", "b:6444"], patience_s=5.0)
@@ -153,7 +149,7 @@ async def test_reads_are_tried_again_while_patience_lasts(
 
 
 @scene(run)
-async def test_what_a_server_put_off_is_asked_again_when_it_said(
+async def test_throttled_request_is_retried_after_the_servers_delay(
     api: MemoryApi, network: MemoryNetwork, hasty: Client
 ) -> None:
     loop = asyncio.get_running_loop()

@@ -48,7 +48,7 @@ async def stop(*tasks: asyncio.Task[None]) -> None:
 
 
 @scene(virtual_time)
-async def test_one_leads_and_hands_over_when_it_ends() -> None:
+async def test_one_candidate_leads_and_releases_the_lease_on_exit() -> None:
     world = World()
     await world.start()
     first, second = world.candidate("a"), world.candidate("b")
@@ -84,7 +84,7 @@ async def test_a_leader_cut_off_stops_before_another_begins() -> None:
 
 
 @scene(virtual_time)
-async def test_an_api_away_for_less_than_the_renew_deadline_changes_nothing() -> None:
+async def test_api_outage_shorter_than_the_renew_deadline_keeps_the_leader() -> None:
     world = World()
     await world.start()
     first = world.candidate("a")
@@ -102,7 +102,7 @@ async def test_an_api_away_for_less_than_the_renew_deadline_changes_nothing() ->
 
 
 @scene(virtual_time)
-async def test_what_it_runs_may_end_or_fail() -> None:
+async def test_lease_is_released_when_the_leaders_work_ends_or_fails() -> None:
     world = World()
     await world.start()
     client = Client(world.network.host("a"), ["api:6444"])
@@ -116,13 +116,13 @@ async def test_what_it_runs_may_end_or_fail() -> None:
     assert lease is not None and lease["spec"]["holderIdentity"] == ""
 
 
-def test_a_lease_that_cannot_be_kept_is_refused() -> None:
+def test_renew_deadline_must_be_shorter_than_the_lease() -> None:
     with pytest.raises(ValueError, match="renew deadline"):
         LeaseConfig("test", "a", lease_s=10, renew_s=10)
 
 
 @scene(virtual_time)
-async def test_a_leader_renews_as_it_knows_the_lease_and_reads_it_only_when_somebody_else_wrote() -> None:
+async def test_leader_renews_without_a_get_unless_there_is_a_conflict() -> None:
     world = World()
     await world.start()
     first = world.candidate("a")

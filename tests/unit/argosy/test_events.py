@@ -62,7 +62,7 @@ async def test_a_changed_object_version_is_still_the_same_event(api: MemoryApi, 
 
 
 @scene(run)
-async def test_an_expired_event_is_written_anew(api: MemoryApi, recorder: EventRecorder) -> None:
+async def test_expired_event_is_recreated(api: MemoryApi, recorder: EventRecorder) -> None:
     recorder.event(POD, "Normal", "Pulled", "m")
     await recorder.flush(1)
     api.remove("events", f"prod/{api.all('events')[0]['metadata']['name']}")
@@ -72,7 +72,7 @@ async def test_an_expired_event_is_written_anew(api: MemoryApi, recorder: EventR
 
 
 @scene(run)
-async def test_many_alike_are_combined_and_a_flood_is_cut(api: MemoryApi, recorder: EventRecorder) -> None:
+async def test_similar_events_are_aggregated_and_rate_limited(api: MemoryApi, recorder: EventRecorder) -> None:
     for number in range(40):
         recorder.event(POD, "Warning", "Failed", f"message {number}")
     await recorder.flush(1)
@@ -95,7 +95,7 @@ async def test_cluster_scoped_objects_and_references(api: MemoryApi, recorder: E
 
 
 @scene(run)
-async def test_a_failing_api_costs_the_event_only(api: MemoryApi, recorder: EventRecorder) -> None:
+async def test_api_failure_drops_only_that_event(api: MemoryApi, recorder: EventRecorder) -> None:
     api.fail = lambda _verb, _resource, _obj: errors.forbidden("", "events", "", "no")
     recorder.event(POD, "Normal", "A", "m")
     await recorder.flush(10)
@@ -110,7 +110,7 @@ async def test_a_failing_api_costs_the_event_only(api: MemoryApi, recorder: Even
 
 
 @scene(run)
-async def test_an_object_whose_name_makes_no_event_name_is_told_of_all_the_same(
+async def test_event_gets_a_uuid_name_when_the_objects_name_is_unusable(
     api: MemoryApi, recorder: EventRecorder
 ) -> None:
     role = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole"}
@@ -131,7 +131,7 @@ def run_in_a_rush(body: Callable[[MemoryApi, EventRecorder], Awaitable[None]]) -
 
 
 @scene(run_in_a_rush)
-async def test_events_give_way_to_a_rush_for_a_while_and_keep_their_times(
+async def test_events_are_deferred_during_a_write_burst_and_keep_timestamps(
     api: MemoryApi, recorder: EventRecorder
 ) -> None:
     for reason in ("Created", "Started"):
@@ -144,9 +144,7 @@ async def test_events_give_way_to_a_rush_for_a_while_and_keep_their_times(
 
 
 @scene(run_in_a_rush)
-async def test_a_warning_gives_no_way_and_takes_along_what_is_before_it(
-    api: MemoryApi, recorder: EventRecorder
-) -> None:
+async def test_warning_is_not_deferred_and_flushes_earlier_events(api: MemoryApi, recorder: EventRecorder) -> None:
     recorder.event(POD, "Normal", "Pulling", "m")
     await asyncio.sleep(1)
     recorder.event(POD, "Warning", "Failed", "m")
@@ -158,7 +156,7 @@ async def test_a_warning_gives_no_way_and_takes_along_what_is_before_it(
 
 
 @scene(run_in_a_rush)
-async def test_no_event_is_lost_by_giving_way(api: MemoryApi, recorder: EventRecorder, *, monkeypatch) -> None:
+async def test_deferring_events_drops_none(api: MemoryApi, recorder: EventRecorder, *, monkeypatch) -> None:
     monkeypatch.setattr("argosy.events.QUEUE_EVENTS", 20)
     for number in range(100):
         recorder.event(pod(number), "Normal", "Scheduled", "m")

@@ -32,6 +32,6 @@ def test_numbers_fill_their_range() -> None:
         rng.randrange(0)
 
 
-def test_a_forked_process_does_not_repeat_its_parent() -> None:
+def test_forked_process_gets_different_random_values() -> None:
     printed = subprocess.run([sys.executable, "-c", FORKS], capture_output=True, text=True, check=True).stdout
     assert len(set(printed.split())) == 2

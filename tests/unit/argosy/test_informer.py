@@ -52,7 +52,7 @@ def record(informer) -> list[tuple[str, str]]:  # type: ignore[no-untyped-def]
 
 
 @scene(run)
-async def test_it_lists_then_follows(api: MemoryApi, client: Client, factory: InformerFactory) -> None:
+async def test_informer_lists_then_watches(api: MemoryApi, client: Client, factory: InformerFactory) -> None:
     api.put("configmaps", config_map("a"))
     informer = factory.informer("", "v1", "configmaps")
     assert informer is factory.informer("", "v1", "configmaps")
@@ -87,7 +87,7 @@ async def test_a_broken_watch_resumes_without_listing(
 
 
 @scene(run)
-async def test_after_410_it_lists_and_reports_what_went_and_what_was_made_anew(
+async def test_relist_after_410_reports_deleted_and_recreated_objects(
     api: MemoryApi, _client: Client, factory: InformerFactory
 ) -> None:
     for name in ("gone", "same", "changed", "renewed"):
@@ -120,7 +120,7 @@ async def test_after_410_it_lists_and_reports_what_went_and_what_was_made_anew(
 
 
 @scene(run)
-async def test_a_name_made_anew_within_the_watch_is_a_delete_and_an_add(
+async def test_recreated_object_is_a_delete_and_an_add(
     api: MemoryApi, _client: Client, factory: InformerFactory
 ) -> None:
     api.put("configmaps", config_map("a"))
@@ -162,7 +162,7 @@ async def test_indexes_follow_changes_and_a_late_index_or_handler_sees_all(
 
 
 @scene(run)
-async def test_selectors_narrow_and_leaving_one_is_a_delete(
+async def test_object_that_stops_matching_the_selector_is_a_delete(
     api: MemoryApi, _client: Client, factory: InformerFactory
 ) -> None:
     api.put("configmaps", config_map("a", app="web"))
@@ -177,7 +177,9 @@ async def test_selectors_narrow_and_leaving_one_is_a_delete(
 
 
 @scene(run)
-async def test_a_failing_handler_stops_nobody(api: MemoryApi, _client: Client, factory: InformerFactory) -> None:
+async def test_failing_handler_does_not_affect_other_handlers(
+    api: MemoryApi, _client: Client, factory: InformerFactory
+) -> None:
     def fail(_obj: JsonObject) -> None:
         raise RuntimeError("broken handler")
 
@@ -191,7 +193,7 @@ async def test_a_failing_handler_stops_nobody(api: MemoryApi, _client: Client, f
 
 
 @scene(on_network)
-async def test_it_outlives_a_server_that_is_away(
+async def test_informer_recovers_after_an_api_server_outage(
     network: MemoryNetwork, api: MemoryApi, _client: Client, factory: InformerFactory
 ) -> None:
     informer = factory.informer("", "v1", "configmaps")
@@ -206,7 +208,7 @@ async def test_it_outlives_a_server_that_is_away(
 
 
 @scene(on_network)
-async def test_it_goes_on_at_once_when_a_server_answers_others_again(
+async def test_informer_skips_its_backoff_once_another_call_succeeds(
     network: MemoryNetwork, api: MemoryApi, client: Client, factory: InformerFactory
 ) -> None:
     informer = factory.informer("", "v1", "configmaps")
@@ -225,7 +227,7 @@ async def test_it_goes_on_at_once_when_a_server_answers_others_again(
         assert informer.keys() == []
 
 
-def test_an_index_costs_nothing_until_it_is_asked_and_is_right_from_then_on() -> None:
+def test_index_is_built_lazily_and_then_kept_up_to_date() -> None:
     cache, asked = Cache(), []
     cache.add_index("app", lambda obj: asked.append(obj) or [obj["app"]])
     for key, app in (("a", "web"), ("b", "web"), ("a", "db"), ("c", "web")):

@@ -12,7 +12,7 @@ from tests.scene import scene, virtual_time
 
 
 @scene(virtual_time)
-async def test_a_key_waits_once_however_often_it_is_added() -> None:
+async def test_duplicate_keys_are_queued_once() -> None:
     queue = WorkQueue()
     for key in ("a", "b", "a", "a"):
         queue.add(key)
@@ -20,7 +20,7 @@ async def test_a_key_waits_once_however_often_it_is_added() -> None:
 
 
 @scene(virtual_time)
-async def test_a_key_added_while_worked_on_comes_again_after_done_only() -> None:
+async def test_key_added_while_processing_is_requeued_after_done() -> None:
     queue = WorkQueue()
     queue.add("a")
     key = await queue.get()
@@ -76,7 +76,7 @@ async def test_workers_repeat_failures_and_requeue_after() -> None:
 
 
 @scene(virtual_time)
-async def test_what_a_terminating_namespace_refuses_is_not_tried_again() -> None:
+async def test_namespace_terminating_error_is_not_retried() -> None:
     terminating = {"causes": [{"reason": "NamespaceTerminating"}]}
     refusals = {
         "going/web": status_error(403, "Forbidden", "it is being terminated", terminating),
@@ -131,7 +131,7 @@ async def test_no_key_is_worked_on_twice_at_once_and_the_last_change_is_seen(
 
 
 @scene(virtual_time)
-async def test_a_busy_key_rests_and_what_comes_meanwhile_is_done_together() -> None:
+async def test_hot_key_is_rate_limited_and_its_updates_are_coalesced() -> None:
     loop, queue = asyncio.get_running_loop(), WorkQueue(pause_s=0.1)
     busy: list[float] = []
     calm: list[float] = []

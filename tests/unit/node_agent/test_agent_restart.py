@@ -86,7 +86,7 @@ async def test_a_lagging_api_server_ends_no_pod(world: World) -> None:
 
 
 @scene(play)
-async def test_a_force_deleted_pod_makes_room_for_its_namesake(world: World) -> None:
+async def test_force_deleted_pod_is_replaced_by_one_with_the_same_name(world: World) -> None:
     world.api.put("pods", make_pod(annotations={"fake.argosy.dev/stop-after-s": "5"}))
     await world.running("default/web")
     world.api.remove("pods", "default/web")
@@ -120,9 +120,7 @@ async def test_a_pod_that_never_restarts_is_lost_with_its_node(world: World) -> 
 
 @pytest.mark.parametrize("loaded", [True, False])
 @scene(play, start=False)
-async def test_a_starting_node_waits_for_the_images_that_it_keeps_but_not_for_ever(
-    world: World, *, loaded: bool
-) -> None:
+async def test_starting_node_waits_a_bounded_time_for_pinned_images(world: World, *, loaded: bool) -> None:
     loop = asyncio.get_running_loop()
     world.start(pinned_images=("busybox:1", "example/own:1"))
     await world.until(lambda: conditions.get(world.api.one("nodes", NODE) or {}, "Ready") is not None)
@@ -191,7 +189,7 @@ async def test_the_node_controllers_unknown_is_overwritten_at_once(world: World)
 
 
 @scene(play)
-async def test_a_node_that_may_not_be_made_comes_back_with_its_agent(
+async def test_existing_node_recovers_although_node_creation_is_denied(
     world: World, *, caplog: pytest.LogCaptureFixture
 ) -> None:
     """A policy against new Nodes says nothing about those that there are. A deleted one has to wait for leave."""
@@ -218,7 +216,7 @@ async def test_a_deleted_node_registers_again(world: World) -> None:
 
 
 @scene(play)
-async def test_a_node_that_comes_back_takes_no_pods_before_it_has_a_range_for_them(world: World) -> None:
+async def test_reregistered_node_is_not_ready_without_a_pod_cidr(world: World) -> None:
     """They would get addresses of the range that it had before, which may be another node's by now."""
     world.api.pod_cidr = ""
     world.api.remove("nodes", NODE)
@@ -238,7 +236,7 @@ async def test_a_node_that_comes_back_takes_no_pods_before_it_has_a_range_for_th
 
 
 @scene(play)
-async def test_pods_move_to_the_range_that_their_node_came_back_with(world: World) -> None:
+async def test_pods_move_to_the_reregistered_nodes_new_pod_cidr(world: World) -> None:
     world.api.put("pods", make_pod())
     await world.running("default/web")
     assert world.status("default/web")["podIP"].startswith("10.244.1.")
@@ -273,7 +271,7 @@ async def test_an_agent_ends_at_once_while_a_slow_call_holds_up_a_deleted_pod(
 
 
 @scene(play)
-async def test_a_pod_that_is_over_is_not_judged_again_and_keeps_its_address(world: World) -> None:
+async def test_terminated_pod_is_not_readmitted_and_keeps_its_ip(world: World) -> None:
     world.api.put("pods", make_pod(restartPolicy="Never", annotations={"fake.argosy.dev/exit-after-s": "1"}))
     await world.until(lambda: world.status("default/web")["phase"] == "Succeeded")
     await asyncio.sleep(5)
@@ -285,7 +283,7 @@ async def test_a_pod_that_is_over_is_not_judged_again_and_keeps_its_address(worl
 
 
 @scene(play)
-async def test_a_new_agent_finishes_the_ending_of_a_pod(world: World) -> None:
+async def test_restarted_kubelet_finishes_terminating_a_pod(world: World) -> None:
     world.api.put("pods", make_pod(annotations={"fake.argosy.dev/stop-after-s": "1000"}))
     await world.running("default/web")
     await world.delete("web")

@@ -24,7 +24,7 @@ THEIRS = (
 )
 
 
-def test_the_last_mapping_takes_the_shared_chains_along() -> None:
+def test_removing_the_last_mapping_removes_the_shared_chains() -> None:
     lines = without_mappings(SHARED + OURS).splitlines()
     assert lines[0] == "*nat" and lines[-1] == "COMMIT"
     for chain in ("CNI-DN-aaaa", "CNI-HOSTPORT-DNAT", "CNI-HOSTPORT-MASQ", "CNI-HOSTPORT-SETMARK"):

@@ -90,7 +90,7 @@ def test_a_failed_start_is_retried_and_spares_the_other_services(start, tmp_path
     eventually(lambda: node.pid("a") > 0)
 
 
-def test_what_dies_is_started_again(start) -> None:
+def test_dead_service_is_restarted(start) -> None:
     node = start([{"name": "a", "arguments": FOREVER}, {"name": "b", "arguments": FOREVER}])
     eventually(lambda: node.pid("a") > 0 and node.pid("b") > 0)
     a, b = node.pid("a"), node.pid("b")
@@ -110,7 +110,7 @@ class SetClock(RealClock):
         return self.now_s
 
 
-def test_one_that_keeps_failing_is_tried_ever_more_rarely(tmp_path: Path) -> None:
+def test_failing_service_is_restarted_with_backoff(tmp_path: Path) -> None:
     clock = SetClock()
     service = init.Service("a", FOREVER, str(tmp_path / "a.log"))
     keeper = init.Init([service], {}, clock)
@@ -224,7 +224,7 @@ def test_orphans_are_reaped(tmp_path: Path) -> None:
         process.wait()
 
 
-def test_it_imports_little() -> None:
+def test_init_imports_no_heavy_modules() -> None:
     """There is one per node: what it imports is memory, times the number of nodes."""
     code = "import sys; import argosy.node_agent.init; print(*sorted(m.partition('.')[0] for m in sys.modules))"
     done = subprocess.run(
@@ -279,7 +279,7 @@ def test_a_python_service_is_forked_first_and_executed_later(tmp_path: Path) -> 
         process.wait(10)
 
 
-def test_a_nodes_services_are_the_last_that_the_kernel_ends(tmp_path: Path) -> None:
+def test_node_services_get_oom_score_minus_999(tmp_path: Path) -> None:
     """-999, as upstream's kubelet and containerd have it, where the machine allows it (CAP_SYS_RESOURCE, bit 24)."""
     (tmp_path / "score").touch()
     init.protect(str(tmp_path / "score"))

@@ -20,7 +20,7 @@ class Late:
         return self._seen[0]
 
 
-def test_an_agent_that_hears_late_does_not_take_back_what_it_wrote():
+def test_stale_node_cache_does_not_revert_status_writes():
     async def scene(world):
         world.api.pod_cidr = ""  # so that it is not ready, and looks at each change
         registration = world.start().registration
@@ -40,7 +40,7 @@ def test_an_agent_that_hears_late_does_not_take_back_what_it_wrote():
     play(scene, start=False)
 
 
-def test_a_node_declares_that_it_restarts_all_containers_of_a_pod():
+def test_node_declares_the_restart_all_containers_feature():
     """kube-scheduler gives pods with such a rule to no other."""
 
     async def scene(world):

@@ -20,7 +20,7 @@ def test_an_untouched_object_is_fine(mutation_detector: MutationDetector) -> Non
     assert mutation_detector.mutations() == []
 
 
-def test_a_change_is_named(mutation_detector: MutationDetector) -> None:
+def test_mutated_cache_object_is_reported(mutation_detector: MutationDetector) -> None:
     cache = Cache()
     cache.put("default/web", pod())
     cached = cache.get("default/web")
@@ -29,7 +29,7 @@ def test_a_change_is_named(mutation_detector: MutationDetector) -> None:
     assert mutation_detector.mutations() == ["default/web: .spec.containers[0].image was 'a', is 'b'"]
 
 
-def test_so_is_one_of_an_object_that_was_replaced(mutation_detector: MutationDetector) -> None:
+def test_mutation_of_a_replaced_object_is_reported(mutation_detector: MutationDetector) -> None:
     """Whoever got it from the cache before may still read it."""
     cache, obj = Cache(), pod()
     cache.put("default/web", obj)
@@ -38,7 +38,7 @@ def test_so_is_one_of_an_object_that_was_replaced(mutation_detector: MutationDet
     assert mutation_detector.mutations() == ["default/web: .metadata.labels was {'app': 'web'}, is None"]
 
 
-def test_what_it_holds_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_number_of_tracked_objects_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "MAX_HELD", 1)
     detector, first = MutationDetector(), pod()
     detector.hold("default/first", first)

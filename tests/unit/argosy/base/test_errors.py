@@ -53,7 +53,7 @@ def test_errors_for_users_are_one_line(
     assert (ended.value.code, capsys.readouterr().err) == (1, f"argosy: {error}\n")
 
 
-def test_a_bug_is_none_wherever_its_class_is(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unexpected_exception_propagates_whatever_its_module(monkeypatch: pytest.MonkeyPatch) -> None:
     class Bug(Exception):
         """Not meant for anybody."""
 

@@ -33,11 +33,11 @@ OWN = 'device.attributes["gpu.io"]'
         ),
     ],
 )
-def test_selects(text: str, expected: bool | str) -> None:
+def test_device_selector_expressions(text: str, expected: bool | str) -> None:
     assert selects(text, "gpu.io", OFFER) == expected
 
 
-def test_devices_that_are_alike_to_an_expression_cost_one_evaluation(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_equivalent_devices_are_evaluated_once(monkeypatch: pytest.MonkeyPatch) -> None:
     evaluations, evaluate = [], devices._evaluate
     monkeypatch.setattr(devices, "_evaluate", lambda *given: evaluations.append(1) or evaluate(*given))
     offers = [{"attributes": {"serial": {"int": at}, "gpu.io/even": {"bool": not at % 2}}} for at in range(6)]

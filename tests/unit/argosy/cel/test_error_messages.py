@@ -7,7 +7,7 @@ import pytest
 from argosy.cel.environment import CelError, Environment
 
 
-def test_expressions_that_cannot_be_are_told_so():
+def test_invalid_expressions_raise_cel_errors():
     environment = Environment({"self": "dyn"})
     for text in ("self.transformMap(k, v, v)", "self.indexOf(5)", "format.email()", "1 + 'a'", "self."):
         with pytest.raises(CelError):
@@ -25,7 +25,7 @@ def test_expressions_that_cannot_be_are_told_so():
             environment.compile(text).evaluate({"self": value})
 
 
-def test_faults_beside_formats_are_shown_in_the_text_that_was_written():
+def test_error_position_refers_to_the_original_expression():
     text = "true &&\n format.uri().validate('a').hasValue() && nobody"
     with pytest.raises(CelError) as caught:
         Environment({}).compile(text)

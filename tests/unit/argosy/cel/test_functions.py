@@ -44,5 +44,5 @@ from argosy.cel.environment import Environment
         "format.byte().validate(['(', \"')\"].join('')).value().join(' ') == 'invalid base64'",
     ],
 )
-def test_the_functions_of_kubernetes(expression):
+def test_kubernetes_cel_library_functions(expression):
     assert Environment({}).compile(expression).evaluate({}) is True

@@ -35,7 +35,7 @@ def test_go_patterns(pattern, good, bad):
         ("[z-a]", "invalid character class range: `z-a`"),
     ],
 )
-def test_what_is_no_go_pattern(pattern, reason):
+def test_invalid_pattern_gives_gos_error_message(pattern, reason):
     with pytest.raises(PatternError) as caught:
         compile_pattern(pattern)
     assert str(caught.value) == f"error parsing regexp: {reason}"

@@ -29,19 +29,19 @@ from argosy.deploy.spec.layout import Layout
         ([], list(COMMANDS)),
     ],
 )
-def test_only_the_command_that_is_asked_for_is_put_together(arguments: list[str], commands: list[str]) -> None:
+def test_only_the_requested_command_is_loaded(arguments: list[str], commands: list[str]) -> None:
     assert asked_for(arguments) == commands
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_a_command_alone_says_of_itself_what_it_says_among_all(name: str) -> None:
+def test_lazily_loaded_command_has_the_same_help(name: str) -> None:
     alone = CliRunner().invoke(app_of([name]), [name, "--help"])
     assert alone.exit_code == 0
     assert alone.output == CliRunner().invoke(app_of(), [name, "--help"]).output
     assert f" {name} [OPTIONS]" in alone.output
 
 
-def test_a_command_that_is_mistyped_is_answered_with_the_one_that_was_meant() -> None:
+def test_mistyped_command_gets_a_suggestion() -> None:
     done = subprocess.run([sys.executable, "-m", "argosy.cli", "statu"], capture_output=True, text=True, check=False)
     assert done.returncode == 2
     assert re.search(r"Did you mean .*'status'", done.stderr)
@@ -55,7 +55,7 @@ def test_the_version_and_short_help() -> None:
     assert "Usage: " in CliRunner().invoke(app_of(["status"]), ["status", "-h"]).output
 
 
-def test_a_shells_variable_names_the_cluster_and_a_flag_another() -> None:
+def test_name_flag_overrides_the_cluster_variable() -> None:
     for arguments, name in ((["status"], "mine"), (["status", "--name", "other"], "other")):
         done = CliRunner().invoke(app_of(["status"]), arguments, env={"ARGOSY_CLUSTER": "mine"})
         assert f"there is no cluster '{name}'" in str(done.exception)
@@ -68,7 +68,7 @@ def test_the_shell_completes_commands_and_clusters(monkeypatch: pytest.MonkeyPat
         assert CliRunner().invoke(app_of(), [], env=shell, prog_name="argosy").output.split() == completed
 
 
-def test_who_may_not_read_a_clusters_files_is_not_told_to_remove_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unreadable_cluster_config_suggests_sudo(monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(*_: object, **__: object) -> None:
         raise PermissionError
 
@@ -95,7 +95,7 @@ def environment(monkeypatch: pytest.MonkeyPatch) -> None:
         (ValueError("--nodes: too many"), "argosy: --nodes: too many\n"),
     ],
 )
-def test_what_a_user_can_put_right_is_one_line(
+def test_user_error_is_printed_as_one_line(
     error: Exception, printed: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def fail() -> None:
@@ -108,9 +108,7 @@ def test_what_a_user_can_put_right_is_one_line(
 
 
 @pytest.mark.usefixtures("environment")
-def test_who_needs_sudo_is_given_a_line_that_it_finds(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_sudo_hint_uses_the_full_path(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     def fail() -> None:
         raise PermissionError("run it with sudo")
 
@@ -123,7 +121,7 @@ def test_who_needs_sudo_is_given_a_line_that_it_finds(
     assert capsys.readouterr().err.splitlines()[1:] == ["    sudo /home/me/bin/argosy up --name mine"]
 
 
-def test_ctrl_c_during_a_start_says_what_is_there(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ctrl_c_during_start_reports_the_cluster_state(monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
@@ -163,7 +161,7 @@ runpy.run_module("argosy.cli", run_name="__main__")
     ["exec('signal.raise_signal(signal.SIGINT)')", "type('Made', (), {'field': Field()})", "Finalized()"],
     ids=["a dataclass gets its methods", "an enum gets its members", "an import's lock is let go"],
 )
-def test_ctrl_c_while_modules_load_ends_as_any_other(code: str, tmp_path: Path) -> None:
+def test_ctrl_c_during_imports_exits_cleanly(code: str, tmp_path: Path) -> None:
     (tmp_path / "interrupted.py").write_text(INTERRUPTED_AT.format(code=code))
     line = [sys.executable, "-m", "interrupted", "status", "--name", "mine"]
     done = subprocess.run(line, cwd=tmp_path, capture_output=True, text=True, timeout=45, check=False)

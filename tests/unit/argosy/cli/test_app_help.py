@@ -16,7 +16,7 @@ from argosy.cli.help_layout import COMMAND_HEADINGS, summary
 from tests.root import ROOT
 
 
-def test_the_page_is_current() -> None:
+def test_cli_reference_is_up_to_date() -> None:
     spec = importlib.util.spec_from_file_location("commands", ROOT / "deploy" / "tools" / "commands.py")
     assert spec is not None and spec.loader is not None
     commands = importlib.util.module_from_spec(spec)

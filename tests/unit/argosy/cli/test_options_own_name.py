@@ -17,7 +17,7 @@ def script(folder: Path) -> Path:
     return path
 
 
-def test_the_command_is_named_as_it_can_be_typed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_own_name_is_a_runnable_path_or_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     inside, elsewhere = script(tmp_path / "clone" / "bin"), script(tmp_path / "elsewhere")
     monkeypatch.chdir(tmp_path / "clone")
     monkeypatch.setattr("sys.argv", [str(inside), "up"])

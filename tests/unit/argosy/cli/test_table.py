@@ -20,7 +20,7 @@ LINES = [("PROCESS", "PID", "HEALTH", "UP"), ("node-1/containerd", "24367", "ok"
         (20, "node-1/containerd \x1b[32mok\x1b[0m"),
     ],
 )
-def test_a_terminal(
+def test_table_fits_the_terminal_width(
     columns: int, shown: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True, raising=False)
@@ -31,7 +31,9 @@ def test_a_terminal(
     assert capsys.readouterr().out.splitlines()[1] == shown
 
 
-def test_a_pipe(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_piped_table_is_complete_and_uncoloured(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     monkeypatch.setenv("COLUMNS", "10")
     table(LINES, ("UP",))
     assert capsys.readouterr().out.splitlines()[1] == "node-1/containerd   24367   ok       9 s"

@@ -4,7 +4,7 @@ from argosy.daemon.client_calls import ClientCalls
 from argosy.daemon.exposition import text
 
 
-def test_hosts_are_counted_up_to_a_number():
+def test_host_label_cardinality_is_bounded():
     calls = ClientCalls()
     for number in range(120):
         calls.count("200", "GET", f"host-{number}", 0.01)

@@ -12,7 +12,7 @@ ADMINISTRATOR = {"subject": ((("organizationName", "system:masters"),), (("commo
 
 
 @scene(real_time)
-async def test_health_checks_are_counted_for_who_may_ask() -> None:
+async def test_health_check_metrics_are_counted_and_require_authorization() -> None:
     async def refuse(_review):
         return {"status": {"allowed": False}}
 

@@ -29,7 +29,7 @@ def test_counters_and_gauges_keep_their_names_and_labels():
     assert "nothing" not in found
 
 
-def test_a_histogram_counts_up_to_each_bound():
+def test_histogram_buckets_are_cumulative():
     seconds = Histogram((0.1, 1.0), ("verb",))
     for value in (0.05, 0.1, 0.5, 7.0):
         seconds.observe(value, "get")
@@ -42,7 +42,7 @@ def test_a_histogram_counts_up_to_each_bound():
     assert seconds.counts() == {("get",): 4}
 
 
-def test_a_process_tells_what_it_uses_and_what_it_is():
+def test_process_and_build_info_metrics():
     found = read(*process())
     assert found["process_resident_memory_bytes"].samples[0].value > 1 << 20
     assert found["process_cpu_seconds"].type == "counter"

@@ -35,7 +35,7 @@ def path(tmp_path: Path) -> str:
     return result
 
 
-def test_a_clock_is_set_off_and_right_again(path: str) -> None:
+def test_clock_skew_is_applied_and_reset(path: str) -> None:
     clock = fault_controls.faulty(real_host(), path).clock
     for skew_s in (3600.0, -86400.0, 0.0):
         fault_controls.write(path, Controls(skew_s=skew_s))
@@ -43,7 +43,7 @@ def test_a_clock_is_set_off_and_right_again(path: str) -> None:
         assert abs(clock.monotonic() - time.monotonic()) < 5
 
 
-def test_a_full_disk_lets_nothing_grow_and_everything_shrink(path: str, tmp_path: Path) -> None:
+def test_full_disk_rejects_growth_but_allows_shrinking(path: str, tmp_path: Path) -> None:
     disk = fault_controls.faulty(real_host(), path).disk
     there = str(tmp_path / "there")
     file = disk.open(there, create=True)
@@ -67,7 +67,7 @@ def test_a_full_disk_lets_nothing_grow_and_everything_shrink(path: str, tmp_path
     assert file.size() == 5 and disk.free_bytes(there) > 0
 
 
-def test_a_slow_disk_takes_its_time_to_sync(path: str, tmp_path: Path) -> None:
+def test_slow_disk_delays_sync(path: str, tmp_path: Path) -> None:
     disk = fault_controls.faulty(real_host(), path).disk
     file = disk.open(str(tmp_path / "there"), create=True)
     fault_controls.write(path, Controls(sync_s=0.2))
@@ -77,7 +77,7 @@ def test_a_slow_disk_takes_its_time_to_sync(path: str, tmp_path: Path) -> None:
         assert time.monotonic() - begun_s >= 0.2
 
 
-def test_every_process_takes_the_flag(path: str, tmp_path: Path) -> None:
+def test_daemon_accepts_the_fault_controls_flag(path: str, tmp_path: Path) -> None:
     fault_controls.write(path, Controls(skew_s=1000))
     line = [sys.executable, "-c", PROGRAM]
     skewed = subprocess.run([*line, "--fault-controls", path], capture_output=True, text=True, check=True)

@@ -35,14 +35,14 @@ async def give_back() -> None:
     assert len(small) == COUNT
 
 
-def test_holes_are_given_back() -> None:
+def test_freed_memory_is_returned_to_the_os() -> None:
     """In a process of its own: into what other tests left behind, the blocks would fit."""
     script = f"from {__name__} import *; asyncio.run(give_back())"
     subprocess.run([sys.executable, "-c", script], check=True, cwd=ROOT)
 
 
 @scene(real_time)
-async def test_what_is_cached_at_the_start_is_not_searched_for_cycles() -> None:
+async def test_startup_objects_are_frozen_out_of_gc() -> None:
     usual, frozen = gc.get_threshold(), gc.get_freeze_count()
     ready = asyncio.Event()
     sparing = asyncio.create_task(process_memory.spare_cache(ready))

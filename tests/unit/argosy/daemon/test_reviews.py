@@ -37,7 +37,7 @@ class Api:
 
 
 @scene(real_time)
-async def test_a_token_is_reviewed_once_until_the_answer_is_old():
+async def test_token_review_is_cached_until_it_expires():
     api, clock = Api(), HandClock()
     tokens = TokenReviews(api, clock, keep_s=120)
     assert await tokens.user("good") == READER
@@ -50,7 +50,7 @@ async def test_a_token_is_reviewed_once_until_the_answer_is_old():
 
 
 @scene(real_time)
-async def test_no_more_answers_are_kept_than_there_is_room_for(*, monkeypatch):
+async def test_token_review_cache_is_bounded(*, monkeypatch):
     monkeypatch.setattr(reviews, "CACHED_TOKENS", 2)
     api = Api()
     tokens = TokenReviews(api, HandClock())
@@ -60,7 +60,7 @@ async def test_no_more_answers_are_kept_than_there_is_room_for(*, monkeypatch):
 
 
 @scene(real_time)
-async def test_a_no_is_kept_more_briefly_than_a_yes():
+async def test_denials_are_cached_for_less_time_than_approvals():
     api, clock = Api(), HandClock()
     rights = AccessReviews(api, clock, allowed_s=300, denied_s=30)
     metrics, proxy = ({"verb": "get", "resource": "nodes", "subresource": part} for part in ("metrics", "proxy"))
@@ -75,7 +75,7 @@ async def test_a_no_is_kept_more_briefly_than_a_yes():
 
 
 @scene(real_time)
-async def test_nobody_is_asked_about_administrators():
+async def test_system_masters_skips_the_access_review():
     api = Api()
     administrator = of_certificate(((("organizationName", "system:masters"),), (("commonName", "admin"),)))
     assert administrator is not None
@@ -83,7 +83,7 @@ async def test_nobody_is_asked_about_administrators():
     assert api.subjectaccessreviews.asked == []
 
 
-def test_a_certificate_without_a_name_and_a_header_without_a_bearer_are_nobody():
+def test_nameless_certificate_or_non_bearer_header_gives_no_identity():
     assert of_certificate(((("organizationName", "system:masters"),),)) is None
     assert of_certificate(None) is None
     assert (bearer_token("Bearer  abc"), bearer_token("Basic abc"), bearer_token("")) == ("abc", "", "")

@@ -64,7 +64,7 @@ async def test_a_connection_serves_one_request_after_the_other():
         (b"GET /" + b"a" * 40_000 + b" HTTP/1.1\r\n\r\n", b""),
     ],
 )
-def test_what_is_no_get_ends_the_connection(request_, code):
+def test_non_get_request_closes_the_connection(request_, code):
     async def play():
         async with serving() as port:
             with contextlib.suppress(ConnectionError):

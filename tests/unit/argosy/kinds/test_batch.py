@@ -123,7 +123,7 @@ def test_rules(spec: JsonObject, said: str) -> None:
     assert any(said in text for text in found), found
 
 
-def test_pods_of_a_job_end() -> None:
+def test_job_template_restart_policy_and_name_validation() -> None:
     path = "spec.template.spec.restartPolicy"
     containers = [{"name": "c", "image": "i"}]
     assert f'{path}: Required value: valid values: "OnFailure", "Never"' in complaints(
@@ -147,7 +147,7 @@ def changed(old: JsonObject, **spec: Any) -> list[str]:
     return [str(error) for error in JOB.validate_update(new, old)]
 
 
-def test_what_may_change() -> None:
+def test_job_update_validation() -> None:
     old = job(completions=2)
     assert changed(old, parallelism=3, backoffLimit=1, suspend=True, activeDeadlineSeconds=9) == []
     assert changed(old, completions=3) == ["spec.completions: Invalid value: 3: field is immutable"]
@@ -162,7 +162,7 @@ def test_what_may_change() -> None:
     ]
 
 
-def test_where_pods_go_may_change_while_it_is_suspended() -> None:
+def test_scheduling_constraints_are_mutable_while_suspended() -> None:
     old = job(suspend=True)
     affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": []}}}
     assert changed(old, nodeSelector={"a": "b"}, affinity=affinity) == []
@@ -201,13 +201,13 @@ ENDED = {**BEGAN, "completionTime": "2027-01-01T01:00:00Z", "conditions": condit
         ({}, {"failedIndexes": "0"}, "cannot set non-null failedIndexes when backoffLimitPerIndex is null"),
     ],
 )  # fmt: skip
-def test_what_a_status_may_say(before: JsonObject, after: JsonObject, said: str) -> None:
+def test_invalid_job_status_is_rejected(before: JsonObject, after: JsonObject, said: str) -> None:
     old, new = {**job(), "status": before}, {**job(), "status": after}
     found = [str(error) for error in JOB.validate_status_update(new, old)]
     assert any(said in text for text in found), found
 
 
-def test_indexes_of_a_status() -> None:
+def test_job_status_index_validation() -> None:
     made = job(**INDEXED, backoffLimitPerIndex=1)
     status = {"completedIndexes": "0-2", "failedIndexes": "2,3"}
     [error] = JOB.validate_status_update({**made, "status": status}, made)
@@ -239,7 +239,7 @@ def cron_job(**spec: Any) -> JsonObject:
     return obj
 
 
-def test_a_failure_policy_of_a_cron_jobs_jobs_has_its_defaults() -> None:
+def test_cron_job_template_pod_failure_policy_is_defaulted() -> None:
     rules = [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}]
     spec = {"template": job()["spec"]["template"], "podFailurePolicy": {"rules": rules}}
     made = cron_job(jobTemplate={"spec": spec})
@@ -298,7 +298,7 @@ def test_good_cron_jobs() -> None:
 
 
 @pytest.mark.parametrize("own", [{"app": "a"}, {"app": "b"}, {}])
-def test_generated_labels_are_the_templates(own: dict[str, str]) -> None:
+def test_generated_labels_go_on_the_template_and_default_the_jobs(own: dict[str, str]) -> None:
     """A Job has them only when it has no labels of its own; charts give both the same."""
     spec = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}
     metadata = {"name": "j", "uid": "u", **({"labels": own} if own else {})}
@@ -331,7 +331,7 @@ def test_a_start_time_changes_only_around_a_suspension() -> None:
     assert said({}, later) == said(BEGAN, {}, suspend=True) == said(BEGAN | held, later | resumed) == []
 
 
-def test_a_status_is_judged_by_what_changes_in_it() -> None:
+def test_only_changed_status_fields_are_validated() -> None:
     shrunk = job(completionMode="Indexed", completions=2, parallelism=2)
     old = {**shrunk, "status": {"completedIndexes": "0-4", "succeeded": 5}}
     assert JOB.validate_status_update({**old, "status": {**old["status"], "active": 1}}, old) == []

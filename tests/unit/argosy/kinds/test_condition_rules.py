@@ -56,9 +56,7 @@ CONDITION: JsonObject = {"type": "A", "status": "True", "reason": "a", "lastTran
         ),
     ],
 )
-def test_conditions_of_the_common_type_are_judged(
-    name: str, conditions: list[JsonObject], expected: list[str]
-) -> None:
+def test_standard_conditions_are_validated(name: str, conditions: list[JsonObject], expected: list[str]) -> None:
     new: JsonObject = {"metadata": {"name": "x"}, "status": {"conditions": conditions}}
     errors = kind_of(name).validate_status_update(new, {})
     assert [str(error) for error in errors] == [f"status.conditions{each}" for each in expected]

@@ -82,7 +82,7 @@ TOLERATION = "spec.devices.requests[0].exactly.tolerations[0]"
         (toleration(effect="Some"), [f'{TOLERATION}.effect: Unsupported value: "Some": supported values: "NoExecute", "NoSchedule", "None"']),
     ],
 )  # fmt: skip
-def test_what_claims_ask_for(obj: dict[str, Any], expected: list[str]) -> None:
+def test_resource_claim_request_validation(obj: dict[str, Any], expected: list[str]) -> None:
     assert [text.removeprefix("spec.devices.") for text in failures("ResourceClaim", obj)] == [
         text.removeprefix("spec.devices.") for text in expected
     ]
@@ -90,7 +90,7 @@ def test_what_claims_ask_for(obj: dict[str, Any], expected: list[str]) -> None:
     assert [text.removeprefix("spec.") for text in template] == failures("ResourceClaim", obj)
 
 
-def test_a_template_gives_labels_and_annotations_only() -> None:
+def test_claim_template_metadata_allows_only_labels_and_annotations() -> None:
     metadata = {"labels": {"a": "b"}, "uid": "u", "name": "n", "annotations": {"/x": ""}, "generation": 0}
     assert failures("ResourceClaimTemplate", {"spec": {"metadata": metadata, **claim()}}) == [
         'spec.metadata.annotations: Invalid value: "/x": prefix part must be non-empty',
@@ -99,7 +99,7 @@ def test_a_template_gives_labels_and_annotations_only() -> None:
     ]
 
 
-def test_who_changes_a_template_is_told_what_else_is_wrong() -> None:
+def test_claim_template_update_reports_validation_and_immutability_errors() -> None:
     old = made("ResourceClaimTemplate", {"spec": claim()})
     assert changes("ResourceClaimTemplate", old, old) == []
     new = {"spec": {**old["spec"], "metadata": {"name": "n"}}}
@@ -217,7 +217,7 @@ def test_devices_of_a_slice(device: dict[str, Any], expected: list[str]) -> None
     assert [text.removeprefix("spec.devices[0]").removeprefix(".") for text in found] == expected
 
 
-def test_devices_may_say_themselves_where_they_are() -> None:
+def test_per_device_node_selection_validation() -> None:
     devices = [{"name": "a", "nodeName": "n"}, {"name": "b"}, {"name": "c", "allNodes": True, "nodeName": "n"}]
     spec = {**SLICE, "nodeName": None, "perDeviceNodeSelection": True, "devices": devices}
     wanted = f"exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {OWN}"
@@ -227,7 +227,7 @@ def test_devices_may_say_themselves_where_they_are() -> None:
     ]
 
 
-def test_devices_that_do_not_change_are_not_judged_again() -> None:
+def test_unchanged_devices_are_not_revalidated() -> None:
     """What a release stored, a later one with more rules lets be."""
     old = {"spec": {**SLICE, "devices": [{"name": "D"}]}}
     new = {"spec": {**old["spec"], "pool": {**SLICE["pool"], "generation": 2}}}
@@ -254,13 +254,13 @@ def status_changes(status: dict[str, Any], old: dict[str, Any]) -> list[str]:
         ({"bindingFailureConditions": ["a", "a"]}, ['bindingFailureConditions[1]: Duplicate value: "a"', "bindingConditions: Invalid value: null: bindingConditions are required to use bindingFailureConditions"]),
     ],
 )  # fmt: skip
-def test_what_is_allocated(result: dict[str, Any], expected: list[str]) -> None:
+def test_allocation_result_validation(result: dict[str, Any], expected: list[str]) -> None:
     status = {"allocation": {"devices": {"results": [{**ALLOCATED, **result}]}}}
     found = status_changes(status, {})
     assert [text.removeprefix("status.allocation.devices.results[0].") for text in found] == expected
 
 
-def test_where_configuration_comes_from() -> None:
+def test_allocation_config_source_validation() -> None:
     config = [{**OPAQUE, "source": "A b"}, {"source": "FromClass", "requests": ["0"]}]
     assert status_changes({"allocation": {"devices": {"config": config}}}, {}) == [
         'status.allocation.devices.config[0].source: Unsupported value: "A b": supported values: "FromClaim", "FromClass"',
@@ -279,14 +279,14 @@ def test_where_configuration_comes_from() -> None:
         ({"data": "x"}, ['data: Invalid value: "<value omitted>": must be a valid JSON object']),
     ],
 )  # fmt: skip
-def test_what_drivers_say_of_devices(device: dict[str, Any], expected: list[str]) -> None:
+def test_device_status_validation(device: dict[str, Any], expected: list[str]) -> None:
     allocation = {"devices": {"results": [ALLOCATED]}}
     status = {"allocation": allocation, "devices": [{**ALLOCATED, **device}]}
     found = status_changes(status, {"allocation": allocation})
     assert [text.removeprefix("status.devices[0].") for text in found] == expected
 
 
-def test_what_is_said_of_a_device_goes_with_its_allocation() -> None:
+def test_device_status_is_dropped_on_deallocation() -> None:
     kind, other = kind_of("ResourceClaim"), {**ALLOCATED, "device": "two"}
     old = {"status": {"allocation": {"devices": {"results": [ALLOCATED]}}, "devices": [ALLOCATED]}}
     new: dict[str, Any] = {"status": {"devices": [ALLOCATED, other]}}
@@ -297,7 +297,7 @@ def test_what_is_said_of_a_device_goes_with_its_allocation() -> None:
     assert new == {"status": {}}
 
 
-def test_fields_of_no_release_yet_are_dropped() -> None:
+def test_unreleased_fields_are_dropped() -> None:
     device = {"name": "d", "nodeAllocatableResourceMappings": {}, "attributes": {"a": {"int": 1, "ints": [1]}}}
     new = made("ResourceSlice", {"spec": {**SLICE, "devices": [device]}})
     assert new["spec"]["devices"] == [{"name": "d", "attributes": {"a": {"int": 1}}}]

@@ -26,11 +26,11 @@ from tests.unit.control_plane.ingress.objects import backend, ingress, path
         ({"defaultBackend": backend(), "tls": [{"secretName": "A_"}]}, "spec.tls[0].secretName"),
     ],
 )
-def test_what_is_refused(spec: JsonObject, field: str) -> None:
+def test_invalid_ingress_is_rejected(spec: JsonObject, field: str) -> None:
     assert field in [error.field for error in INGRESS.validate({"metadata": {"name": "a"}, "spec": spec})]
 
 
-def test_what_is_accepted_and_shown() -> None:
+def test_valid_ingress_is_accepted_and_printed() -> None:
     obj = ingress("a", *((f"h{n}.test", [path("/")]) for n in range(5)), tls=[{"secretName": "s"}])
     assert INGRESS.validate(obj) == []
     shown = {column.name: column.value(obj, 0.0) for column in INGRESS.table[:5]}

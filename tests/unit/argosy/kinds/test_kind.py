@@ -9,7 +9,7 @@ from argosy.objects.types import JsonObject
 from tests.unit.argosy.kinds.rules import NOW, made
 
 
-def test_every_kind_is_there_once() -> None:
+def test_kinds_and_short_names_are_unique() -> None:
     assert len({(kind.group, kind.plural) for kind in ALL}) == len(ALL)
     assert len({(kind.group, kind.kind) for kind in ALL}) == len(ALL)
     for kind in ALL:
@@ -41,7 +41,7 @@ def test_an_empty_object_crashes_nothing(kind: Kind, obj: JsonObject) -> None:
 
 
 @pytest.mark.parametrize("kind", ALL, ids=lambda kind: kind.kind)
-def test_defaults_settle(kind: Kind) -> None:
+def test_defaulting_is_idempotent(kind: Kind) -> None:
     obj: JsonObject = {"metadata": {"name": "x"}, "spec": {"template": {"spec": {"containers": [{"name": "c"}]}}}}
     kind.default(obj)
     again = meta.copy_object(obj)
@@ -58,7 +58,7 @@ def test_defaults_settle(kind: Kind) -> None:
         ("PodTemplate", ("template",)),
     ],
 )
-def test_templates_claim_no_ports_of_the_host_by_themselves(name: str, template_at: tuple[str, ...]) -> None:
+def test_templates_get_no_default_host_ports(name: str, template_at: tuple[str, ...]) -> None:
     """Or they kept them when hostNetwork goes, and two pods no longer fit on a node."""
     container = {"name": "c", "image": "i", "ports": [{"containerPort": 80}]}
     obj: JsonObject = {"spec": {"hostNetwork": True, "containers": [container]}}

@@ -78,14 +78,14 @@ def test_rules(group: str, plural: str, obj: JsonObject, failure: str) -> None:
         (DEVICES, "resourceslices", {**SLICE, "nodeName": "m"}, SLICE, 'spec.nodeName: Invalid value: "m": field is immutable'),
     ],
 )  # fmt: skip
-def test_what_may_not_change(group: str, plural: str, new: JsonObject, old: JsonObject, failure: str) -> None:
+def test_immutable_fields(group: str, plural: str, new: JsonObject, old: JsonObject, failure: str) -> None:
     kind = KINDS.resource(group, plural)
     assert kind is not None
     found = [str(error) for error in kind.validate_update({"spec": new}, {"spec": old})]
     assert found == ([failure] if failure else [])
 
 
-def test_a_claim_is_allocated_once_and_to_pods_only_when_it_is() -> None:
+def test_claim_allocation_is_immutable_and_required_for_reservation() -> None:
     kind = KINDS.resource(DEVICES, "resourceclaims")
     assert kind is not None
     consumer = {"resource": "pods", "name": "p", "uid": "u"}

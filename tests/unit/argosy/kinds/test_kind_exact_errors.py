@@ -369,7 +369,7 @@ def test_rules(group: str, plural: str, text: str, failures: list[str]) -> None:
         ),
     ],
 )
-def test_rules_of_changes(plural: str, old: dict[str, object], new: dict[str, object], failures: list[str]) -> None:
+def test_update_rules(plural: str, old: dict[str, object], new: dict[str, object], failures: list[str]) -> None:
     kind = KINDS.resource("", plural)
     assert kind is not None
     more = {"ports": [{"port": 80}]} if plural == "services" else {}

@@ -59,10 +59,10 @@ def test_pods_with_long_lists_are_warned_of(name):
         ),
     ],
 )
-def test_long_lists_are_judged(kind, obj, told):
+def test_long_lists_are_validated_without_quadratic_work(kind, obj, told):
     found = failures(kind, obj)
     assert any(told in each for each in found) if told else not found
 
 
-def test_what_would_not_be_told_is_not_looked_for():
+def test_validation_stops_collecting_at_the_error_limit():
     assert len(failures("Pod", {"spec": {"containers": [{"name": "!"}] * MANY}})) < 2 * MAX_ERRORS

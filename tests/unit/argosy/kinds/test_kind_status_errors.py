@@ -175,7 +175,7 @@ def test_statuses(name: str, spec: dict[str, Any], status: dict[str, Any], expec
     assert [str(error) for error in found] == expected
 
 
-def test_a_gated_pod_says_since_when() -> None:
+def test_gated_pod_condition_has_a_transition_time() -> None:
     moment = "2026-01-02T03:04:05Z"
     pod = {"metadata": {"name": "a", "creationTimestamp": moment}, "spec": {"schedulingGates": [{"name": "a"}]}}
     (condition,) = made("Pod", pod)["status"]["conditions"]

@@ -29,7 +29,7 @@ def test_warnings_are_those_of_kubernetes(case: JsonObject) -> None:
     assert sorted(said(case["object"])) == sorted(case["warnings"])
 
 
-def test_ordinary_objects_give_none() -> None:
+def test_ordinary_pod_has_no_warnings() -> None:
     container = {"name": "c", "image": "i", "ports": [{"containerPort": 80, "name": "http"}]}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"containers": [container]}}
     assert said(pod) == []

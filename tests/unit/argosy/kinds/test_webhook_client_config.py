@@ -35,7 +35,7 @@ def test_the_port_is_443_unless_said_otherwise():
         {"url": "https://example.org", "caBundle": "eA=="},
     ],
 )
-def test_good_ones(config):
+def test_valid_client_configs_are_accepted(config):
     assert complaints(config) == []
 
 
@@ -61,11 +61,11 @@ def test_good_ones(config):
         ({"service": {**SERVICE, "path": "/A"}}, "segment[0]: a lowercase RFC 1123 subdomain"),
     ],
 )  # fmt: skip
-def test_bad_ones_are_named(config, said):
+def test_invalid_client_configs_are_rejected(config, said):
     assert any(said in text for text in complaints(config)), complaints(config)
 
 
-def test_a_placeholder_of_an_api_service_is_taken():
+def test_api_service_accepts_a_placeholder_ca_bundle():
     """As release manifests have it, until cert-manager puts the true one in its place."""
     spec = {"group": "a.b", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 10, "caBundle": "Cg=="}
     made = {"metadata": {"name": "v1.a.b"}, "spec": {**spec, "service": {"namespace": "a", "name": "b", "port": 443}}}

@@ -20,7 +20,7 @@ from argosy.wire.http import MemoryHttp, Request, Response
         ("azure", Response(200, {}, b"[]"), "its answer has no osProfile.computerName"),
     ],
 )
-def test_another_service_is_told(cloud: str, answer: Response | None, told: str) -> None:
+def test_unexpected_metadata_response_raises_an_error(cloud: str, answer: Response | None, told: str) -> None:
     async def serve(_request: Request) -> Response | None:
         return answer
 

@@ -5,7 +5,7 @@ from argosy.kinds import KINDS
 from argosy.lookup import resource_names
 
 
-def test_every_name_is_of_a_kind_in_the_version_that_is_stored() -> None:
+def test_every_resource_name_matches_its_kinds_storage_version() -> None:
     names = [each for each in vars(resource_names).values() if isinstance(each, ResourceName)]
     assert len(names) > 20
     for name in names:

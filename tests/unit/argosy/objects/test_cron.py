@@ -31,7 +31,7 @@ def field(least: int, most: int) -> st.SearchStrategy[str]:
     st.tuples(field(0, 59), field(0, 23), field(1, 28), field(1, 12), field(0, 6)),
     st.integers(0, 3_000_000_000),
 )
-def test_the_common_part_is_as_cronsims(fields: tuple[str, ...], start_s: int) -> None:
+def test_next_times_match_cronsim(fields: tuple[str, ...], start_s: int) -> None:
     text = " ".join(fields)
     schedule = cron.parse(text)
     expected = CronSim(text, datetime.fromtimestamp(start_s, UTC))
@@ -47,7 +47,7 @@ def test_the_common_part_is_as_cronsims(fields: tuple[str, ...], start_s: int) -
     st.integers(1_500_000_000, 1_600_000_000),
     st.integers(0, 90 * DAY_S),
 )
-def test_the_last_time_is_the_one_that_comes_before_the_next(text: str, after_s: int, span_s: int) -> None:
+def test_last_is_consistent_with_next(text: str, after_s: int, span_s: int) -> None:
     schedule = cron.parse(text)
     last = schedule.last(after_s, after_s + span_s)
     following = schedule.next(after_s if last is None else last)
@@ -93,7 +93,7 @@ def after(text: str, zone: str, start: str) -> str:
         ("TZ=Asia/Tokyo 0 9 * * *", "UTC", "2026-11-24T00:00", "2026-11-25T00:00:00+00:00"),
     ],
 )
-def test_as_robfigs(text: str, zone: str, start: str, expected: str) -> None:
+def test_next_times_match_robfig_cron(text: str, zone: str, start: str, expected: str) -> None:
     assert after(text, zone, start) == expected
 
 
@@ -116,14 +116,14 @@ def test_as_robfigs(text: str, zone: str, start: str, expected: str) -> None:
         ("TZ=Mars/Base * * * * *", "provided bad location Mars/Base: unknown time zone Mars/Base"),
     ],
 )
-def test_what_is_no_schedule(text: str, message: str) -> None:
+def test_invalid_schedule_is_rejected(text: str, message: str) -> None:
     with pytest.raises(cron.CronError) as caught:
         cron.parse(text)
     assert str(caught.value) == message
 
 
 @given(st.one_of(st.text(ANY, max_size=30), st.text("*/-,?0123456789 @a", max_size=20)))
-def test_nothing_else_is_raised(text: str) -> None:
+def test_arbitrary_text_raises_only_cron_error(text: str) -> None:
     try:
         schedule = cron.parse(text)
     except cron.CronError:
@@ -131,6 +131,6 @@ def test_nothing_else_is_raised(text: str) -> None:
     schedule.next(0)
 
 
-def test_a_day_that_never_comes() -> None:
+def test_impossible_date_never_fires() -> None:
     assert cron.parse("0 0 31 2 *").next(0) is None
     assert cron.parse("0 0 31 2 *").last(0, 1e9) is None

@@ -3,7 +3,7 @@
 from argosy.objects import endpoint_slice
 
 
-def test_whose_an_endpoint_slice_is_and_who_is_ready() -> None:
+def test_service_key_and_endpoint_readiness() -> None:
     slice_ = {"metadata": {"namespace": "a", "name": "web-1", "labels": {endpoint_slice.SERVICE_LABEL: "web"}}}
     assert endpoint_slice.service_key(slice_) == "a/web"
     assert endpoint_slice.service_key({"metadata": {"namespace": "a", "name": "web-1"}}) == ""

@@ -3,7 +3,7 @@
 from argosy.objects import errors
 
 
-def test_repeated_values_are_found_where_they_stand_again():
+def test_repeated_returns_the_indexes_of_duplicates():
     assert errors.repeated(["a", "b", "a", "c", "b", "a"]) == {2, 4, 5}
 
 

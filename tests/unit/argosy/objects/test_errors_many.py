@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.objects.errors import MAX_ERRORS, FieldError, invalid, invalid_value
 
 
-def test_few_errors_are_told_as_upstream_tells_them():
+def test_invalid_status_matches_upstreams_format():
     errors = [invalid_value("spec.a", 1, "must be less"), invalid_value("spec.a", 1, "must be less")]
     status = invalid("apps", "Deployment", "web", errors).status
     assert status["message"] == 'Deployment.apps "web" is invalid: spec.a: Invalid value: 1: must be less'
@@ -13,7 +13,7 @@ def test_few_errors_are_told_as_upstream_tells_them():
     assert status["details"]["causes"] == [cause, cause]
 
 
-def test_errors_that_are_not_told_cost_no_text():
+def test_errors_over_the_limit_are_not_formatted():
     def never() -> str:
         raise AssertionError("nobody reads this")
 

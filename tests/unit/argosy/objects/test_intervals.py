@@ -14,7 +14,7 @@ def members(found: intervals.Intervals) -> set[int]:
 
 
 @given(indexes, indexes, st.integers(0, 70))
-def test_they_are_sets(left: set[int], right: set[int], limit: int) -> None:
+def test_interval_operations_match_plain_sets(left: set[int], right: set[int], limit: int) -> None:
     a, b = intervals.with_indexes((), left), intervals.with_indexes((), right)
     assert members(a) == left and intervals.total(a) == len(left)
     assert members(intervals.union(a, b)) == left | right
@@ -27,7 +27,7 @@ def test_they_are_sets(left: set[int], right: set[int], limit: int) -> None:
     assert intervals.first_missing(a, 5, limit) == free[:5]
 
 
-def test_the_text_is_upstreams() -> None:
+def test_text_format_matches_upstream() -> None:
     assert intervals.text(intervals.with_indexes((), [0, 2, 3, 5, 6, 7])) == "0,2,3,5-7"
     assert intervals.parse("0,junk,4-2,3-9", 6) == ((0, 0), (3, 5))
 
@@ -44,7 +44,7 @@ def test_the_text_is_upstreams() -> None:
         ("0-4,2", "non-increasing order, previous: 4, current: 2"),
     ],
 )  # fmt: skip
-def test_what_is_no_set(text: str, message: str) -> None:
+def test_invalid_interval_text_is_rejected(text: str, message: str) -> None:
     with pytest.raises(intervals.IntervalError) as caught:
         intervals.check(text, 10)
     assert str(caught.value) == message

@@ -6,7 +6,7 @@ from argosy.objects import load_balancer
 
 
 @pytest.mark.parametrize(("text", "number"), [("12", 12), ("", 0), ("-1", 0), ("²", 0)])
-def test_an_annotation_with_a_number_may_hold_anything(text: str, number: int) -> None:
+def test_observed_revision_tolerates_malformed_annotations(text: str, number: int) -> None:
     """`int` refuses superscripts, which are digits."""
     assert (
         load_balancer.observed_revision({"metadata": {"annotations": {load_balancer.SEEN_ANNOTATION: text}}})

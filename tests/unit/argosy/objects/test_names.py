@@ -33,7 +33,7 @@ def test_names(check, good, bad) -> None:  # type: ignore[no-untyped-def]
     assert [text for text in bad if not check(text)] == []
 
 
-def test_complaints_are_upstreams() -> None:
+def test_name_error_messages_match_upstream() -> None:
     assert names.check_cidr("10.0.0.1/8") == ["must not have bits set beyond the prefix length"]
     assert names.check_cidr("10.0.0.0/08") == ["must not have leading 0s in IP or prefix length"]
     assert names.check_cidr("010.0.0.0/8") == ["must not have leading 0s in IP or prefix length"]
@@ -59,7 +59,7 @@ def test_complaints_are_upstreams() -> None:
     assert names.check_label("a.b") == ["must not contain dots"]
 
 
-def test_names_are_judged_as_by_the_patterns_that_messages_quote() -> None:
+def test_name_checks_agree_with_the_regexes_in_their_messages() -> None:
     texts = ["".join(letters) for size in range(7) for letters in itertools.product("a-.A", repeat=size)]
     for check, message in (
         (names.check_label, names.LABEL_MESSAGE),
@@ -69,5 +69,5 @@ def test_names_are_judged_as_by_the_patterns_that_messages_quote() -> None:
         assert [text for text in texts if not check(text)] == list(filter(quoted.fullmatch, texts))
 
 
-def test_each_byte_of_an_address_ends_at_255() -> None:
+def test_ipv4_octets_are_limited_to_255() -> None:
     assert [number for number in range(1000) if not names.check_ip(f"10.{number}.0.{number}")] == list(range(256))

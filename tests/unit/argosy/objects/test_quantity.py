@@ -41,7 +41,7 @@ def test_canonical_text(text: str, canonical: str) -> None:
         ("1e99999", quantity.SUFFIX_COMPLAINT),
     ],
 )  # fmt: skip
-def test_what_is_no_quantity(text: str, complaint: str) -> None:
+def test_invalid_quantity_is_rejected(text: str, complaint: str) -> None:
     with pytest.raises(
         QuantityError, match="^" + "".join("\\" + c if not c.isalnum() else c for c in complaint) + "$"
     ):

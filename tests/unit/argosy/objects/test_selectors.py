@@ -58,7 +58,7 @@ def _model(requirement: Requirement, labels: dict[str, str]) -> bool:
 
 
 @given(st.lists(REQUIREMENTS, max_size=4), LABELS)
-def test_the_text_form_means_the_same(requirements: list[Requirement], labels: dict[str, str]) -> None:
+def test_selector_string_round_trips(requirements: list[Requirement], labels: dict[str, str]) -> None:
     selector = Selector(tuple(requirements))
     again = selectors.parse(str(selector))
     assert again.matches(labels) == selector.matches(labels)

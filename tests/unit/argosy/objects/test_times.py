@@ -7,7 +7,7 @@ import pytest
 from argosy.objects import times
 
 
-def test_seconds_as_text_and_back() -> None:
+def test_rfc3339_formatting_and_parsing() -> None:
     assert times.rfc3339(1767323045.9) == "2026-01-02T03:04:05Z"
     assert times.rfc3339_micro(1767323045.25) == "2026-01-02T03:04:05.250000Z"
     assert times.rfc3339_micro(1767323045.9999999) == "2026-01-02T03:04:06.000000Z"
@@ -22,7 +22,7 @@ def test_years_have_four_digits() -> None:
     assert times.utc_text(moment, micro=True) == "0001-02-03T04:05:06.000007Z"
 
 
-def test_as_go_prints_a_time() -> None:
+def test_go_time_format() -> None:
     assert times.go_text(1767323045.25) == "2026-01-02 03:04:05.250000000 +0000 UTC"
 
 
@@ -34,7 +34,7 @@ def test_as_go_prints_a_time() -> None:
         "2026-01-02T03:04:05Z\n", "٢026-01-02T03:04:05Z",
     ],
 )  # fmt: skip
-def test_nothing_else_is_a_time(text: str) -> None:
+def test_invalid_timestamp_is_rejected(text: str) -> None:
     """Go refuses them too; without a zone it would be this machine's time."""
     with pytest.raises(ValueError):
         times.parse_rfc3339(text)

@@ -5,7 +5,7 @@ import gzip
 from argosy.pod_network.other_cni import FEATURES, kernel_lacks
 
 
-def test_it_is_read_from_the_first_configuration_that_there_is(tmp_path) -> None:
+def test_missing_features_come_from_the_first_existing_kernel_config(tmp_path) -> None:
     lines = [f"{option}=m" for name, (option, _) in FEATURES.items() if name not in ("IPIP", "Geneve")]
     text = "\n".join([*lines, "# CONFIG_NET_IPIP is not set"]).encode()
     (tmp_path / "config").write_bytes(text)

@@ -11,7 +11,7 @@ def node(ip: str, *cidrs: str) -> JsonObject:
     return {"spec": {"podCIDRs": list(cidrs)}, "status": {"addresses": addresses}}
 
 
-def test_what_a_node_lacks_or_garbles_costs_the_others_nothing() -> None:
+def test_incomplete_or_malformed_nodes_do_not_affect_other_routes() -> None:
     nodes = [
         node("10.77.3.1", "10.244.0.0/24"),
         node("10.77.3.2", "10.244.1.0/24"),

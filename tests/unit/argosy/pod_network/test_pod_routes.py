@@ -64,7 +64,9 @@ def test_a_family_that_nodes_lack_is_tunnelled_between_neighbours_too(site: Site
 
 @pytest.mark.parametrize(("versions", "small"), [((4, 6), 1300), ((6, 4), 1350)], ids=["over IPv4", "over IPv6"])
 @pytest.mark.parametrize("is_own", [True, False], ids=["of the nodes", "between them"])
-def test_large_packets_pass_a_small_link(site: Site, versions: tuple[int, ...], small: int, is_own: bool) -> None:
+def test_large_packets_cross_a_link_with_a_small_mtu(
+    site: Site, versions: tuple[int, ...], small: int, is_own: bool
+) -> None:
     one, far = (site.node(number, number, small if is_own else 1500) for number in (1, 2))
     for bridge in ("br1", "br2"):
         site.router.ip(f"link set {bridge} mtu {small}")
@@ -99,7 +101,7 @@ def test_tcp_does_not_depend_on_icmp(site: Site) -> None:
     assert seen_as(one.pod, far.pod, 4)
 
 
-def test_it_follows_nodes_that_come_move_and_go(site: Site) -> None:
+def test_routes_follow_added_moved_and_removed_nodes(site: Site) -> None:
     one, far, moved = site.node(1, 1), site.node(2, 2), site.node(2, 3)
     one.ip("route add 10.7.0.0/24 via 10.9.1.9")
     before, routes = state(one), PodRoutes(one.own((4, 6)))
@@ -112,7 +114,7 @@ def test_it_follows_nodes_that_come_move_and_go(site: Site) -> None:
     assert state(one) == before
 
 
-def test_what_others_took_away_comes_back_and_what_is_right_is_left(site: Site, monkeypatch) -> None:
+def test_removed_routes_are_restored_and_correct_ones_untouched(site: Site, monkeypatch) -> None:
     one, far = site.node(1, 1), site.node(2, 2)
     connect(one, far)
     routes = PodRoutes(one.own((4, 6)))
@@ -129,13 +131,13 @@ def test_what_others_took_away_comes_back_and_what_is_right_is_left(site: Site, 
     assert not changes
 
 
-def test_a_network_that_drops_pods_addresses_is_tunnelled_throughout_on_request(site: Site) -> None:
+def test_tunnel_can_be_forced_between_neighbours(site: Site) -> None:
     one, near = site.node(1, 1), site.node(1, 2)
     connect(one, near, always=True)
     assert is_tunnelled(one, near.pod.ips[4]) and seen_as(one.pod, near.pod, 4) == one.pod.ips[4]
 
 
-def test_a_peer_behind_a_vpn_is_no_neighbour(site: Site) -> None:
+def test_peer_behind_a_vpn_is_tunnelled(site: Site) -> None:
     one = site.node(1, 1)
     for words in ("tuntap add vpn mode tun", "link set vpn up", "addr add 10.8.0.1/24 dev vpn"):
         one.ip(words)
@@ -153,7 +155,7 @@ def test_a_control_plane_reaches_pods_of_another_segment(site: Site) -> None:
     assert state(far) == before, "on a machine that is a node, too, the tunnel is the node's"
 
 
-def test_only_members_send_into_the_tunnel(site: Site) -> None:
+def test_tunnel_accepts_packets_only_from_cluster_members(site: Site) -> None:
     one, far, stranger = site.node(1, 1), site.node(2, 2), site.host(1, 9)
     connect(one, far)
     one.nft("table ip out { chain out { type nat hook postrouting priority 100; oifname eth0 masquerade; }; }")
@@ -177,7 +179,7 @@ def wrapped(node: Machine, source: str, data: bytes) -> bytes:
     return struct.pack("!II", 0x08000000, tunnel.VNI << 8) + macs + b"\x08\x00" + packet
 
 
-def test_a_tunnel_that_cannot_be_is_named_and_holds_up_no_direct_route(site: Site) -> None:
+def test_tunnel_failure_is_reported_and_direct_routes_are_still_added(site: Site) -> None:
     one, near = site.node(1, 1), site.node(1, 2)
     one.ip(f"link add others type vxlan id {tunnel.VNI} dstport {tunnel.PORT}")
     with pytest.raises(KernelError, match=f"link add {TUNNEL} .* already exists"):
@@ -185,7 +187,7 @@ def test_a_tunnel_that_cannot_be_is_named_and_holds_up_no_direct_route(site: Sit
     assert f"via {near.ips[4]} " in one.ip(f"route get {near.pod.ips[4]}")
 
 
-def test_a_failure_is_told_and_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_route_failure_is_reported_and_retried(monkeypatch: pytest.MonkeyPatch) -> None:
     routes, told, done = PodRoutes(["10.9.1.1"]), [], []
 
     def apply(peers: list) -> None:

@@ -22,7 +22,7 @@ LOGS = st.lists(st.builds(lambda text: {"type": "log", "t": 2.0, "text": text}, 
 
 
 @given(LOGS, st.sampled_from(["r.jsonl", "r.jsonl.gz"]))
-def test_cut_at_any_byte_it_has_every_whole_line(
+def test_truncated_recording_yields_every_complete_line(
     tmp_path_factory: pytest.TempPathFactory, logs: list[file.Line], name: str
 ) -> None:
     path, lines = tmp_path_factory.mktemp("cut") / name, [FIRST, *logs]
@@ -39,14 +39,14 @@ def test_cut_at_any_byte_it_has_every_whole_line(
                 list(file.read(path))
 
 
-def test_a_file_larger_than_what_is_unpacked_at_once(tmp_path: Path) -> None:
+def test_recording_larger_than_one_decompression_chunk(tmp_path: Path) -> None:
     lines = [FIRST, *({"type": "log", "t": at, "text": "x" * 1000} for at in range(2000))]
     file.write(tmp_path / "r.gz", lines)
     assert list(file.read(tmp_path / "r.gz")) == lines
     assert gzip.decompress((tmp_path / "r.gz").read_bytes()).count(b"\n") == len(lines)
 
 
-def test_only_its_owner_reads_it_whatever_was_there(tmp_path: Path) -> None:
+def test_overwritten_recording_is_private(tmp_path: Path) -> None:
     path = tmp_path / "r.jsonl"
     path.write_text("old")
     path.chmod(0o644)
@@ -54,13 +54,13 @@ def test_only_its_owner_reads_it_whatever_was_there(tmp_path: Path) -> None:
     assert path.stat().st_mode & 0o777 == 0o600
 
 
-def test_as_an_editor_leaves_it_and_with_types_of_later_releases(tmp_path: Path) -> None:
+def test_bom_crlf_and_unknown_line_types_are_tolerated(tmp_path: Path) -> None:
     later = {"type": "weather", "t": 3}
     (tmp_path / "r").write_bytes(b"\xef\xbb\xbf" + b"\r\n\r\n".join(file.encode(x)[:-1] for x in (FIRST, later)))
     assert list(file.read(tmp_path / "r")) == [FIRST, later]
 
 
-def test_text_that_is_no_unicode_is_written(tmp_path: Path) -> None:
+def test_invalid_unicode_is_replaced_on_write(tmp_path: Path) -> None:
     file.write(tmp_path / "r", [FIRST, {"type": "log", "t": 2, "text": "caf\udce9"}])
     assert list(file.read(tmp_path / "r"))[1]["text"] == "caf?"
 
@@ -82,7 +82,7 @@ def test_text_that_is_no_unicode_is_written(tmp_path: Path) -> None:
         (gzip.compress(file.encode(FIRST))[:12] + b"\xff" * 60, "damaged|not a recording"),
     ],
 )
-def test_what_is_no_recording_is_refused(tmp_path: Path, content: bytes, said: str) -> None:
+def test_invalid_recording_is_rejected(tmp_path: Path, content: bytes, said: str) -> None:
     (tmp_path / "r").write_bytes(content)
     with pytest.raises(RecordingError, match=said):
         list(file.read(tmp_path / "r"))
@@ -90,7 +90,7 @@ def test_what_is_no_recording_is_refused(tmp_path: Path, content: bytes, said: s
 
 @pytest.mark.parametrize("name", ["recording", "recording.jsonl"])
 @pytest.mark.parametrize("archive", RECORDINGS, ids=lambda path: path.name)
-def test_what_a_release_recorded_is_read(archive: Path, name: str, tmp_path: Path) -> None:
+def test_recordings_from_earlier_releases_are_readable(archive: Path, name: str, tmp_path: Path) -> None:
     subprocess.run(["tar", "-xf", archive, "-C", tmp_path], check=True)
     history = History(file.read(tmp_path / name))
     deleted = history.lines_of("pods/default/web")[-1]

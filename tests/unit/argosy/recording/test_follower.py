@@ -107,7 +107,7 @@ def test_each_change_once_with_its_author_while_any_server_runs(store: Store) ->
     assert lines[2]["patch"] == {"metadata": {"resourceVersion": "3"}, "value": "2"}
 
 
-def test_what_no_server_saw_is_a_gap_and_the_state_is_right_after_it(store: Store) -> None:
+def test_missed_changes_become_a_gap_followed_by_the_correct_state(store: Store) -> None:
     store.start()
     for name in "abc":
         store.write(name, "1")
@@ -130,7 +130,7 @@ def test_a_restart_that_missed_nothing_is_no_gap(store: Store) -> None:
     assert told(store.lines()) == ["create a", "update a"]
 
 
-def test_a_store_in_memory_that_begins_again(store: Store) -> None:
+def test_reset_of_an_in_memory_store_is_a_gap(store: Store) -> None:
     store.start()
     for value in "123":
         store.write("old", value)
@@ -148,7 +148,7 @@ STEPS = st.lists(
 
 
 @given(STEPS, st.sampled_from([4000, 1 << 20]), st.data())
-def test_killed_at_any_byte_and_at_any_limit_it_tells_the_truth_or_a_gap(
+def test_history_is_correct_or_has_a_gap_after_any_kill_or_size_limit(
     tmp_path_factory: pytest.TempPathFactory,
     steps: list[tuple[str, str | None] | str],
     limit_bytes: int,
@@ -178,7 +178,7 @@ def test_killed_at_any_byte_and_at_any_limit_it_tells_the_truth_or_a_gap(
             assert values(history.objects(t)) == truth
 
 
-def test_the_oldest_goes_at_the_limit_and_the_new_beginning_is_whole(tmp_path: Path) -> None:
+def test_size_limit_drops_the_oldest_data_and_keeps_a_full_start_state(tmp_path: Path) -> None:
     store = Store(str(tmp_path), limit_bytes=40_000)
     store.start()
     store.write("early", "never changed again")
@@ -194,7 +194,7 @@ def test_the_oldest_goes_at_the_limit_and_the_new_beginning_is_whole(tmp_path: P
     assert list(resolved(history.lines))[-1]["object"]["value"] == "999"
 
 
-def test_a_full_disk_is_a_gap_and_harms_nobody(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_disk_causes_only_a_gap(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
     def full(*_: object) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
@@ -209,7 +209,7 @@ def test_a_full_disk_is_a_gap_and_harms_nobody(store: Store, monkeypatch: pytest
     assert told(store.lines()) == ["gap", "object a", "object b", "create c"]
 
 
-def test_from_a_moment_on_it_begins_with_how_things_stood(store: Store) -> None:
+def test_reading_from_a_time_starts_with_the_state_at_that_time(store: Store) -> None:
     store.start()
     for name, value in (("a", "1"), ("gone", "1"), ("gone", None), ("a", "2")):
         store.write(name, value)
@@ -225,7 +225,7 @@ def test_from_a_moment_on_it_begins_with_how_things_stood(store: Store) -> None:
     assert (lines[1]["object"]["value"], lines[2]["id"]) == ("2", "2")
 
 
-def test_logs_that_made_room_are_a_gap(tmp_path: Path) -> None:
+def test_logs_dropped_for_space_are_a_gap(tmp_path: Path) -> None:
     store = Store(str(tmp_path), limit_bytes=20_000)
     store.start()
     logs = store.start(folder.LOGS)
@@ -252,7 +252,7 @@ def test_a_supervisor_that_starts_again_repeats_nothing(store: Store) -> None:
     assert (lines[2]["what"], lines[3]["text"], lines[4]["text"]) == ("processes", "0", "1")
 
 
-def test_followed_it_gives_the_same_lines(store: Store) -> None:
+def test_following_yields_the_same_lines_as_reading(store: Store) -> None:
     following, followed = Follower(store.path, store), []
     assert following.read() == []
     store.start("one")

@@ -24,7 +24,7 @@ OBJECTS = st.dictionaries(KEYS, VALUES)
 @example({"a": [1]}, {"a": [True]})
 @example({"a": 1}, {"a": {}})
 @example({"a": 1}, {"a": {"b": None}})
-def test_there_and_back(old: JsonObject, new: JsonObject) -> None:
+def test_applying_the_diff_gives_the_new_object(old: JsonObject, new: JsonObject) -> None:
     before, patch = copy.deepcopy(old), patches.between(old, new)
     if patch is None:
         assert "null" in json.dumps(new)
@@ -33,7 +33,7 @@ def test_there_and_back(old: JsonObject, new: JsonObject) -> None:
     assert old == before
 
 
-def test_it_has_only_what_changed() -> None:
+def test_patch_contains_only_changed_fields() -> None:
     old = {"spec": {"replicas": 1, "paused": True, "template": {"creationTimestamp": None}}}
     new = {"spec": {"replicas": 2, "template": {"creationTimestamp": None}}}
     assert patches.between(old, new) == {"spec": {"replicas": 2, "paused": None}}

@@ -70,7 +70,7 @@ def test_a_secret_keeps_its_keys_and_harmless_annotations() -> None:
         ("users:\n- user:\n    client-key-data: LS0tLS1CRUdJTg==\n", "LS0tLS1"),
     ],
 )
-def test_credentials_are_left_out_wherever_they_stand(value: Any, hidden: str) -> None:
+def test_credentials_are_redacted_anywhere_in_a_value(value: Any, hidden: str) -> None:
     found = json.dumps(scrubbed(value))
     assert hidden not in found
     assert LEFT_OUT in found
@@ -94,5 +94,5 @@ def test_credentials_are_left_out_wherever_they_stand(value: Any, hidden: str) -
         "<script>alert(1)</script> \x1b[31m",
     ],
 )
-def test_all_other_text_stays(value: Any) -> None:
+def test_other_text_is_not_redacted(value: Any) -> None:
     assert scrubbed(value) == value

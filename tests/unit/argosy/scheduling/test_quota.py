@@ -15,7 +15,7 @@ def used(group, plural, obj):
     return {name: str(value) for name, value in quota.usage_of(group, plural, obj, 1000.0).items()}
 
 
-def test_a_pod_uses_what_its_containers_ask_for():
+def test_pod_usage_sums_container_requests_and_limits():
     ask = {"requests": {"cpu": "100m", "memory": "1Gi", "example.org/gpu": "2"}, "limits": {"cpu": "1"}}
     assert used("", "pods", pod(ask, ask)) == {
         "count/pods": "1",
@@ -40,7 +40,7 @@ def test_init_containers_and_sidecars_count_at_the_peak():
     assert used("", "pods", made)["cpu"] == "3"
 
 
-def test_pods_that_are_over_are_only_counted():
+def test_terminated_pods_use_only_the_object_count():
     for status in ("Succeeded", "Failed"):
         assert used("", "pods", {**pod({}), "status": {"phase": status}}) == {"count/pods": "1"}
     going = pod({})
@@ -80,7 +80,7 @@ def test_services_and_claims():
         ("fast.storageclass.storage.k8s.io/requests.storage", "persistentvolumeclaims"), ("secrets", "secrets"),
     ],
 )  # fmt: skip
-def test_each_name_is_about_one_resource(name, about):
+def test_each_quota_name_tracks_one_resource(name, about):
     kinds = ("pods", "services", "persistentvolumeclaims", "secrets", "configmaps")
     assert [plural for plural in kinds if quota.is_tracked(name, "", plural)] == [about]
 
@@ -107,14 +107,14 @@ def test_scopes_choose_pods():
     assert not quota.covers({"spec": {"scopes": ["BestEffort"]}}, "", "secrets", {})
 
 
-def test_what_containers_leave_open():
+def test_missing_container_requests_and_limits_are_listed():
     made = pod({"requests": {"cpu": "1"}}, {})
     names = ["requests.cpu", "limits.memory", "pods", "requests.ephemeral-storage"]
     assert quota.unsaid(made, names) == "must specify limits.memory for: c0,c1; requests.cpu for: c1"
     assert quota.unsaid(pod({"requests": {"cpu": "1"}}), ["cpu"]) == ""
 
 
-def test_a_pod_that_says_what_it_needs_as_a_whole_leaves_nothing_open():
+def test_pod_level_resources_satisfy_required_requests_and_limits():
     made = pod({})
     made["spec"]["resources"] = {"limits": {"memory": "1Gi"}}
     assert quota.unsaid(made, ["requests.cpu", "limits.memory"]) == ""
@@ -168,14 +168,14 @@ def test_bad_quotas_are_refused(spec, said):
     assert any(said in str(failure) for failure in RESOURCE_QUOTA.validate({"spec": spec}))
 
 
-def test_a_scope_leaves_alone_what_is_only_counted():
+def test_scoped_quota_accepts_counts_and_extended_resources():
     fine = {"scopes": ["Terminating"], "hard": {"pods": "1", "count/secrets": "1", "requests.example.com/gpu": "1"}}
     assert RESOURCE_QUOTA.validate({"spec": fine}) == []
     claims = {"scopes": ["VolumeAttributesClass"], "hard": {"persistentvolumeclaims": "1", "requests.storage": "1Gi"}}
     assert RESOURCE_QUOTA.validate({"spec": claims}) == []
 
 
-def test_a_scope_chooses_claims_by_the_classes_they_have_or_change_to():
+def test_volume_attributes_class_scope_matches_current_and_target_class():
     def chosen(claim, operator="Exists", *values):
         selector = {"scopeName": "VolumeAttributesClass", "operator": operator, "values": list(values)}
         spec = {"scopeSelector": {"matchExpressions": [selector]}}
@@ -191,7 +191,7 @@ def test_a_scope_chooses_claims_by_the_classes_they_have_or_change_to():
     assert not quota.covers({"spec": {"scopes": ["Terminating"]}}, "", "persistentvolumeclaims", fast)
 
 
-def test_a_pod_that_is_resized_counts_for_the_most_of_it():
+def test_resizing_pod_is_charged_the_larger_of_spec_and_status():
     made = pod({"requests": {"cpu": "1"}, "limits": {"cpu": "1"}})
     held = {"requests": {"cpu": "3"}, "limits": {"cpu": "4"}}
     status = {"name": "c0", "allocatedResources": {"cpu": "2"}, "resources": held}

@@ -38,7 +38,7 @@ def written(folder: Path, content: object) -> str:
     return str(path)
 
 
-def test_a_cluster_elsewhere_is_reached_at_the_port_after_the_apis(tmp_path: Path) -> None:
+def test_remote_cluster_is_dialled_at_the_api_port_plus_one(tmp_path: Path) -> None:
     access = connecting.of_kubeconfig(written(tmp_path, config()), "")
     assert list(access.addresses) == ["10.0.0.1:6444"]
     assert (access.tls.ca, access.tls.certificate, access.tls.key) == (b"ca", b"cert", b"key")
@@ -100,14 +100,14 @@ def test_files_are_found_beside_the_kubeconfig(tmp_path: Path, monkeypatch: pyte
         ),
     ],
 )
-def test_what_cannot_be_used_is_refused(tmp_path: Path, content: object, message: str) -> None:
+def test_unusable_kubeconfig_is_rejected(tmp_path: Path, content: object, message: str) -> None:
     path = written(tmp_path, content)
     with pytest.raises(ValueError, match=message) as caught:
         Client.from_kubeconfig(path)
     assert path in str(caught.value)
 
 
-def test_a_kubeconfig_that_is_none(tmp_path: Path) -> None:
+def test_missing_or_malformed_kubeconfig_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="cannot be read"):
         connecting.of_kubeconfig(str(tmp_path / "absent"), "")
     (tmp_path / "torn").write_text("a: [")

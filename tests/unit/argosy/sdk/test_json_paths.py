@@ -35,7 +35,7 @@ def test_paths_of_printer_columns(path, wanted):
     assert json_paths.compile_path(path)(OBJ) == wanted
 
 
-def test_paths_that_make_no_sense():
+def test_invalid_json_paths_are_rejected():
     for path in (".a[", ".a[?(@.b=c d)]", "a", ".a[::0]"):
         with pytest.raises(json_paths.PathError):
             json_paths.compile_path(path)

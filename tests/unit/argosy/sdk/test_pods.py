@@ -107,9 +107,7 @@ async def test_a_log_comes_in_lines(node: Node, client: Client, network: MemoryN
 
 
 @scene(run)
-async def test_a_command_that_ends_tells_its_output_and_its_exit_code(
-    node: Node, client: Client, _network: MemoryNetwork
-) -> None:
+async def test_exec_returns_output_and_exit_code(node: Node, client: Client, _network: MemoryNetwork) -> None:
     done = await client.pods.exec("p", ["fail", "now"], container="c")
     assert (done.stdout, done.stderr, done.exit_code) == (b"some", b"why", 3)
     assert node.asked[-1] == {
@@ -126,9 +124,7 @@ async def test_a_command_that_ends_tells_its_output_and_its_exit_code(
 
 
 @scene(run)
-async def test_a_command_that_does_not_read_is_not_waited_for(
-    _node: Node, client: Client, _network: MemoryNetwork
-) -> None:
+async def test_exec_does_not_block_on_unread_stdin(_node: Node, client: Client, _network: MemoryNetwork) -> None:
     done = await client.pods.exec("p", ["deaf"], stdin=bytes(8 << 20))
     assert done.exit_code == 0
 
@@ -143,7 +139,7 @@ async def test_a_command_that_does_not_read_is_not_waited_for(
     ],
 )
 @scene(run)
-async def test_a_command_that_does_not_end_by_itself_is_an_error(
+async def test_exec_without_an_exit_status_raises_an_error(
     _node: Node, client: Client, _network: MemoryNetwork, *, command: str, code: int, message: str
 ) -> None:
     with pytest.raises(errors.ApiError, match=message) as caught:
@@ -152,7 +148,7 @@ async def test_a_command_that_does_not_end_by_itself_is_an_error(
 
 
 @scene(run)
-async def test_talking_with_a_command(node: Node, client: Client, _network: MemoryNetwork) -> None:
+async def test_interactive_exec_with_tty_and_resize(node: Node, client: Client, _network: MemoryNetwork) -> None:
     async with client.pods.open_exec("p", ["cat"], stdin=True, tty=True) as process:
         await process.resize(80, 25)
         await process.write(b"hello")
@@ -171,7 +167,9 @@ async def test_talking_with_a_command(node: Node, client: Client, _network: Memo
 
 
 @scene(run)
-async def test_leaving_a_command_that_runs(_node: Node, client: Client, _network: MemoryNetwork) -> None:
+async def test_closing_exec_does_not_wait_for_a_running_command(
+    _node: Node, client: Client, _network: MemoryNetwork
+) -> None:
     async with asyncio.timeout(5):
         async with client.pods.open_exec("p", ["hang"]) as process:
             reading = asyncio.create_task(anext(aiter(process)))

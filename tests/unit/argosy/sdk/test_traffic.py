@@ -16,7 +16,7 @@ async def waited_s(traffic: Traffic, most_s: float, go: asyncio.Event | None = N
     return loop.time() - begun_s
 
 
-def test_a_few_writes_hold_up_nobody() -> None:
+def test_a_few_writes_do_not_delay_background_work() -> None:
     async def main() -> None:
         traffic = Traffic()
         for _ in range(RUSH_WRITES - 1):
@@ -26,7 +26,7 @@ def test_a_few_writes_hold_up_nobody() -> None:
     virtual.run(main())
 
 
-def test_waves_are_one_rush_which_ends_soon_after_the_last() -> None:
+def test_waves_of_writes_are_one_burst_that_ends_after_the_last() -> None:
     async def main() -> None:
         traffic = Traffic()
 
@@ -42,7 +42,7 @@ def test_waves_are_one_rush_which_ends_soon_after_the_last() -> None:
     virtual.run(main())
 
 
-def test_a_rush_without_an_end_holds_up_for_the_time_given_or_until_told() -> None:
+def test_endless_write_burst_delays_until_timeout_or_wakeup() -> None:
     async def main() -> None:
         traffic, go = Traffic(), asyncio.Event()
         with rush(traffic):
@@ -53,7 +53,7 @@ def test_a_rush_without_an_end_holds_up_for_the_time_given_or_until_told() -> No
     virtual.run(main())
 
 
-def test_writes_that_can_wait_make_no_rush_and_run_some_at_a_time() -> None:
+def test_deferrable_writes_are_limited_and_do_not_count_as_a_burst() -> None:
     async def main() -> None:
         traffic, loop = Traffic(), asyncio.get_running_loop()
 

@@ -84,7 +84,7 @@ async def test_a_broken_watch_is_resumed_on_another_server_and_nothing_comes_twi
 
 
 @scene(run)
-async def test_what_was_missed_is_told_from_a_new_list(world: World) -> None:
+async def test_relist_emits_events_for_missed_changes(world: World) -> None:
     for name in ("gone", "changed", "kept", "replaced"):
         world.api.put("configmaps", config_map(name))
     following = world.follow()
@@ -109,7 +109,7 @@ async def test_what_was_missed_is_told_from_a_new_list(world: World) -> None:
 
 
 @scene(run)
-async def test_a_bookmark_says_that_the_state_is_complete(world: World) -> None:
+async def test_bookmark_marks_the_end_of_initial_events(world: World) -> None:
     world.api.put("configmaps", config_map("x"))
     events = world.client.configmaps.follow(bookmarks=True)
     assert told(await anext(events)) == ("ADDED", "x")
@@ -120,7 +120,7 @@ async def test_a_bookmark_says_that_the_state_is_complete(world: World) -> None:
 
 
 @scene(run)
-async def test_it_gives_up_when_patience_is_over(world: World) -> None:
+async def test_follow_gives_up_after_the_retry_timeout(world: World) -> None:
     following = world.follow()
     await asyncio.sleep(1)
     world.network.crash("a")
@@ -133,7 +133,7 @@ async def test_it_gives_up_when_patience_is_over(world: World) -> None:
 
 
 @scene(run)
-async def test_a_server_that_always_says_expired_is_not_asked_in_a_loop(world: World) -> None:
+async def test_repeated_410_does_not_cause_a_relist_loop(world: World) -> None:
     async def expired(_requests: object, _call: Call):  # type: ignore[no-untyped-def]
         raise RpcError(Code.OUT_OF_RANGE, "", {STATUS_KEY: orjson.dumps(errors.expired("too old").status)})
         yield b""
@@ -149,7 +149,7 @@ async def test_a_server_that_always_says_expired_is_not_asked_in_a_loop(world: W
 
 
 @scene(run)
-async def test_what_no_try_would_mend_is_raised_at_once(world: World) -> None:
+async def test_non_retryable_error_is_raised_at_once(world: World) -> None:
     async def refuse(_body: bytes, _call: Call) -> bytes:
         refused = errors.forbidden("", "configmaps", "", "no")
         raise RpcError(Code.PERMISSION_DENIED, "", {STATUS_KEY: orjson.dumps(refused.status)})
@@ -164,7 +164,7 @@ async def test_what_no_try_would_mend_is_raised_at_once(world: World) -> None:
 
 
 @scene(run)
-async def test_closing_ends_it(world: World) -> None:
+async def test_closing_the_client_ends_the_watch(world: World) -> None:
     async with world.client:
         following = world.follow()
         await asyncio.sleep(1)
@@ -204,7 +204,7 @@ def pod(ready: str = "False", uid: str = "") -> JsonObject:
 
 
 @scene(run)
-async def test_a_wait_that_ends_in_vain_says_what_was_seen(world: World) -> None:
+async def test_wait_timeout_reports_the_last_state(world: World) -> None:
     pods = world.client.pods
     with pytest.raises(errors.ApiError) as caught:
         await pods.wait("p", namespace="default", condition="Ready", timeout_s=3)
@@ -219,7 +219,7 @@ async def test_a_wait_that_ends_in_vain_says_what_was_seen(world: World) -> None
 
 
 @scene(run)
-async def test_waiting_for_the_end_of_an_object(world: World) -> None:
+async def test_wait_for_deletion(world: World) -> None:
     pods = world.client.pods
     assert await pods.wait("p", namespace="default", deleted=True) == {}
     first = world.api.put("pods", pod())

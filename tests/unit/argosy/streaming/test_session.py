@@ -82,7 +82,7 @@ async def test_a_slow_reader_holds_the_writer_back_and_loses_nothing(client: Ses
 
 
 @scene(joined)
-async def test_a_reset_is_told_and_the_session_goes_on(client: Session, server: Session) -> None:
+async def test_stream_reset_is_reported_and_the_session_continues(client: Session, server: Session) -> None:
     one, two = await client.open({"n": "1"}), await client.open({"n": "2"})
     theirs, others = await server.accept(), await server.accept()
     assert theirs is not None and others is not None
@@ -96,7 +96,7 @@ async def test_a_reset_is_told_and_the_session_goes_on(client: Session, server: 
 
 
 @scene(joined)
-async def test_the_end_of_a_session_ends_its_streams_after_what_came(client: Session, server: Session) -> None:
+async def test_closing_a_session_ends_streams_after_buffered_data(client: Session, server: Session) -> None:
     mine = await client.open({})
     theirs = await server.accept()
     assert theirs is not None
@@ -111,7 +111,7 @@ async def test_the_end_of_a_session_ends_its_streams_after_what_came(client: Ses
 
 
 @scene(joined)
-async def test_a_lost_connection_is_no_orderly_end(client: Session, server: Session) -> None:
+async def test_lost_connection_raises_instead_of_eof(client: Session, server: Session) -> None:
     mine = await client.open({})
     theirs = await server.accept()
     assert theirs is not None

@@ -24,7 +24,7 @@ def offline(tmp_path: Path) -> Cluster:
     return Cluster("none", tmp_path / "kubeconfig", "kubectl")
 
 
-def test_waiting_ends_with_a_true_value_or_the_one_that_is_wanted(offline: Cluster) -> None:
+def test_eventually_returns_a_truthy_or_expected_value(offline: Cluster) -> None:
     values = iter([0, "", 3, 4])
     assert offline.eventually(lambda: next(values), poll_s=0) == 3
     assert offline.eventually(lambda: next(values), equals=4, poll_s=0) == 4
@@ -32,7 +32,7 @@ def test_waiting_ends_with_a_true_value_or_the_one_that_is_wanted(offline: Clust
     assert offline.eventually(lambda: None, equals=None, timeout_s=0) is None
 
 
-def test_a_failure_says_what_was_there_instead(offline: Cluster) -> None:
+def test_eventually_failure_reports_the_last_value_or_error(offline: Cluster) -> None:
     def nobody() -> bool:
         raise AssertionError("pods are left: ['a']")
 
@@ -98,7 +98,7 @@ def names(listed: JsonObject) -> list[str]:
     return [item["metadata"]["name"] for item in listed["items"]]
 
 
-def test_get_takes_the_words_of_kubectl(small: Small) -> None:
+def test_get_accepts_kubectl_arguments(small: Small) -> None:
     small.put("pods", pod("a", labels={"app": "x"}, managedFields=[{}]))
     small.put("pods", pod("b"))
     small.put("pods", pod("c", "other"))
@@ -121,11 +121,11 @@ def test_get_takes_the_words_of_kubectl(small: Small) -> None:
     "said",
     ["pods --as=jane", "pod a -l app=x", "pod a -A", "pod/a b", "pods -n", "", "pods,", "pod/", "pods -o wide"],
 )
-def test_what_get_does_not_know_is_for_kubectl_to_judge(small: Small, said: str) -> None:
+def test_get_passes_unsupported_arguments_to_kubectl(small: Small, said: str) -> None:
     assert small.get(*said.split()) == {"said": " ".join(f"get {said} -o json".split())}
 
 
-def test_delete_takes_the_words_of_kubectl(small: Small) -> None:
+def test_delete_accepts_kubectl_arguments(small: Small) -> None:
     for name in "abcde":
         small.put("pods", pod(name, labels={"app": name}))
     small.put("pods", pod("f", "other"))
@@ -142,7 +142,7 @@ def test_delete_takes_the_words_of_kubectl(small: Small) -> None:
     assert names(small.get("pods", "-A")) == ["f"]
 
 
-def test_a_deletion_lasts_until_the_object_is_gone_or_another(small: Small) -> None:
+def test_delete_waits_until_the_object_is_gone_or_replaced(small: Small) -> None:
     small.put("pods", pod("held", finalizers=["example.com/hold"]))
     began = time.monotonic()
 
@@ -160,7 +160,7 @@ def test_a_deletion_lasts_until_the_object_is_gone_or_another(small: Small) -> N
 @pytest.mark.parametrize(
     "said", ["pods", "pod a --force", "-f file", "pod a --cascade=all", "pod a --grace-period=-1"]
 )
-def test_what_delete_does_not_know_is_for_kubectl_to_judge(
+def test_delete_passes_unsupported_arguments_to_kubectl(
     small: Small, said: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     handed: list[tuple[str, ...]] = []
@@ -169,7 +169,7 @@ def test_what_delete_does_not_know_is_for_kubectl_to_judge(
     assert handed == [("delete", *said.split())]
 
 
-def test_apply_creates_what_is_new_and_leaves_the_rest_to_kubectl(
+def test_apply_creates_new_objects_and_passes_the_rest_to_kubectl(
     small: Small, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     handed: list[JsonObject] = []
@@ -222,7 +222,7 @@ def test_waiting_takes_the_conditions_of_kubectl(small: Small) -> None:
         'pod/a -n shop --for=jsonpath={.status.conditions[?(@.type=="Ready")].status}=True',
     ],
 )
-def test_wait_takes_the_words_of_kubectl(small: Small, said: str) -> None:
+def test_wait_accepts_kubectl_arguments(small: Small, said: str) -> None:
     with pytest.raises(AssertionError, match="not so after 0 s"):
         small.wait(*said.split(), "--timeout=0")
     small.put("pods", pod("a", "shop", ready="True"))
@@ -246,7 +246,7 @@ def test_waiting_for_several_conditions_says_which_does_not_hold(small: Small) -
         ("exec", "a --as jane -- sh", "-n default a --as jane -- sh"),
     ],
 )
-def test_what_wait_and_exec_do_not_know_is_for_kubectl(
+def test_wait_and_exec_pass_unsupported_arguments_to_kubectl(
     small: Small, method: str, said: str, handed: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lines: list[str] = []
@@ -267,7 +267,7 @@ def later(small: Small, change: Callable[[], Any]) -> threading.Timer:
     return timer
 
 
-def test_an_object_that_is_replaced_was_deleted(small: Small) -> None:
+def test_wait_for_delete_accepts_a_recreated_object(small: Small) -> None:
     def replace() -> None:
         small.api.remove("pods", "default/a")
         small.api.put("pods", pod("a"))
@@ -278,7 +278,7 @@ def test_an_object_that_is_replaced_was_deleted(small: Small) -> None:
     replacing.join()
 
 
-def test_a_change_of_what_a_check_has_read_ends_the_pause(small: Small, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_eventually_wakes_when_an_object_it_read_changes(small: Small, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(clusters, "POLL_S", 60.0)
     monkeypatch.setattr(clusters, "MAX_POLL_S", 60.0)
     began = small._clock.monotonic()

@@ -9,7 +9,7 @@ import pytest
 from argosy.testing import CommandFailed, Spawned
 
 
-def test_what_it_started_ends_with_it(tmp_path) -> None:
+def test_children_of_a_spawned_program_are_killed_with_it(tmp_path) -> None:
     os.mkfifo(pipe := tmp_path / "held")
     with Spawned(["sh", "-c", f"echo begun; sleep 999 >{pipe} & wait"], {}) as spawned:
         held = pipe.open()
@@ -20,7 +20,7 @@ def test_what_it_started_ends_with_it(tmp_path) -> None:
     spawned.discard()
 
 
-def test_its_end_and_its_last_lines_are_told() -> None:
+def test_summary_shows_exit_status_and_last_lines() -> None:
     program = "import os; [print(n) for n in range(9999)]; os.write(1, b'\\xff\\x1b[2Jend'); os.kill(os.getpid(), 9)"
     with Spawned([sys.executable, "-c", program], {}) as spawned:
         spawned.process.wait()

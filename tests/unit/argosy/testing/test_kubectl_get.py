@@ -85,5 +85,5 @@ def test_a_change_is_noticed_at_once(asked: str, change: Callable[[MemoryApi, Me
         ("pods", write("new")),
     ],
 )
-def test_nothing_else_is_taken_for_one(asked: str, change: Callable[[MemoryApi, MemoryNetwork], object]) -> None:
+def test_unrelated_change_is_ignored(asked: str, change: Callable[[MemoryApi, MemoryNetwork], object]) -> None:
     assert noticed_after_s(asked, change) == PAUSE_S

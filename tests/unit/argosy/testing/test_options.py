@@ -21,11 +21,11 @@ def seen(pytester: pytest.Pytester, *words: str) -> str:
 
 
 @pytest.mark.parametrize("words", ["--cluster-name a --keep-cluster", "--argosy-keep-cluster --cluster-name=a"])
-def test_short_names_are_ours_where_nobody_has_them(pytester: pytest.Pytester, words: str) -> None:
+def test_short_option_names_work_when_the_project_does_not_use_them(pytester: pytest.Pytester, words: str) -> None:
     assert seen(pytester, *words.split()) == "True a None"
 
 
-def test_a_projects_own_option_stays_its_own(pytester: pytest.Pytester) -> None:
+def test_projects_own_option_is_not_overridden(pytester: pytest.Pytester) -> None:
     pytester.makeconftest("def pytest_addoption(parser): parser.addoption('--cluster-name')")
     assert seen(pytester, "--cluster-name=theirs", "--argosy-cluster-name=ours") == "False ours theirs"
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from argosy.testing import results
 
 
-def test_each_test_has_a_folder_of_its_own_right_below_the_results(tmp_path: Path) -> None:
+def test_each_test_gets_its_own_results_directory(tmp_path: Path) -> None:
     tests = ["a/test_x.py::test_y", "b/test_x.py::test_y", "test_x.py::test_y[../../ü\udc80]", f"t.py::{'y' * 999}"]
     folders = [results.folder_of(tmp_path, test) for test in tests]
     for folder in folders:

@@ -19,7 +19,7 @@ def test_every_fault_is_offered_with_flags_that_its_command_takes() -> None:
         assert chaos.commands[command].make_context(command, arguments).params["name"] == "mine"
 
 
-def test_without_kubectl_it_says_what_helps(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_action_without_kubectl_suggests_argosy_setup(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
     answer = Actions("mine", "", has_faults=False).run(["kubectl", "cordon", "node-1"])
     assert answer["failed"] and "argosy setup" in answer["output"]

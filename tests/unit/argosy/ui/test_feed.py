@@ -41,14 +41,16 @@ def lines(monkeypatch: pytest.MonkeyPatch) -> list[dict]:
     return run.lines
 
 
-def test_a_page_gets_what_is_new_to_it_and_why_there_is_no_more(lines: list[dict]) -> None:
+def test_feed_returns_new_parts_and_the_reason_it_stopped(lines: list[dict]) -> None:
     feed = followed([], lines[:4], lines[4:])
     assert [len(part["objects"]) for part in parts(feed, 0)] == [2, 0]
     assert [part["texts"] for part in parts(feed, 1)] == [["data.n: 1 → 2", "data.n: 2 → 3"]]
     assert feed.parts(2, 60)["trouble"] == "The cluster's recording cannot be read: it is gone"
 
 
-def test_a_full_story_begins_anew_from_the_present(lines: list[dict], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_feed_restarts_from_the_current_state_at_its_size_limit(
+    lines: list[dict], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(feeds, "MAX_BYTES", 1)
     feed = followed(lines[:3], lines[3:4], lines[4:5], lines[5:])
     assert [feed.parts(start, 0)["anew"] for start in range(5)] == [False, True, True, False, False]

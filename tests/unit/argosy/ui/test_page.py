@@ -20,7 +20,7 @@ UI = ROOT / "argosy" / "ui"
 
 
 @pytest.mark.parametrize("name", ["page.js", "page.css"])
-def test_the_bundle_is_made_of_todays_sources(name: str) -> None:
+def test_bundle_is_up_to_date(name: str) -> None:
     web, digest = UI / "web", hashlib.sha256()
     sources = [str(path.relative_to(web)) for path in (web / "src").rglob("*") if path.is_file()]
     for source in sorted(["build.js", "package-lock.json", *sources]):
@@ -32,19 +32,19 @@ def test_the_lock_file_names_no_registry() -> None:
     assert '"resolved"' not in (UI / "web" / "package-lock.json").read_text()
 
 
-def test_it_is_small_and_has_its_librarys_licence() -> None:
+def test_bundle_is_small_and_includes_preacts_licence() -> None:
     assert len(page.served().encode()) < 300_000
     assert re.search(r"Includes Preact.*MIT License.*Copyright", page.served(), re.DOTALL)
 
 
-def test_a_recording_adds_no_markup_and_is_its_owners(tmp_path: Path) -> None:
+def test_exported_html_escapes_markup_and_is_private(tmp_path: Path) -> None:
     page.write(Run("</script><!--").lines, tmp_path / "page.html")
     text = (tmp_path / "page.html").read_text()
     assert (text.count("<script"), text.count("</script"), text.count("<!--")) == (2, 2, 0)
     assert (tmp_path / "page.html").stat().st_mode & 0o077 == 0
 
 
-def test_it_is_made_without_the_cluster_extra(tmp_path: Path) -> None:
+def test_html_export_works_without_the_cluster_extra(tmp_path: Path) -> None:
     file.write(tmp_path / "run.jsonl", Run().lines)
     program = f"import sys; sys.modules.update(dict.fromkeys({extra.MODULES})); import argosy.cli; argosy.cli.main()"
     line = [sys.executable, "-c", program, "ui", "run.jsonl", "--html", "page.html"]

@@ -71,13 +71,15 @@ def test_the_command_that_is_shown_is_the_one_that_runs(server: Server, ran: Pat
         ({"Host": "localhost.example.com"}, 421),
     ],
 )
-def test_strangers_neither_read_nor_write(server: Server, ran: Path, headers: dict[str, str], status: int) -> None:
+def test_unauthorized_requests_can_neither_read_nor_write(
+    server: Server, ran: Path, headers: dict[str, str], status: int
+) -> None:
     assert ask(server, "/story", **headers)[0] == status
     assert ask(server, "/run", SCALE, **headers)[0] == status
     assert not ran.exists()
 
 
-def test_it_answers_at_the_other_end_of_a_tunnel(server: Server) -> None:
+def test_server_works_through_a_forwarded_port(server: Server) -> None:
     assert "the title" in ask(server, "/story", Host="localhost:9000", Origin="http://localhost:9000")[1]
 
 
@@ -100,7 +102,7 @@ def test_the_page_has_no_data_and_cannot_be_framed(server: Server) -> None:
         (["scale"], "Expected `object`"),
     ],
 )
-def test_what_does_not_fit_is_refused_by_name(server: Server, ran: Path, body: object, said: str) -> None:
+def test_invalid_action_is_rejected_with_400(server: Server, ran: Path, body: object, said: str) -> None:
     status, text, _ = ask(server, "/run", body)
     assert status == 400 and said in text
     assert not ran.exists()

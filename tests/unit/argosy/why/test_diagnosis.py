@@ -11,7 +11,7 @@ from argosy.why import LogKey, Snapshot, unwell
 from tests.unit.argosy.why.objects import NOW, crashing, deployment, make, node, pod, running, told
 
 
-def test_a_deployment_tells_its_like_pods_once() -> None:
+def test_identical_pod_failures_in_a_deployment_are_reported_once() -> None:
     logs = {LogKey("shop", "web-1-0", "app"): ["no database"]}
     assert str(told(*deployment(crashing(1), crashing(1), running()), logs=logs)).splitlines() == [
         "deployment/web in shop is not well: 1 of 3 pods ready",
@@ -24,12 +24,12 @@ def test_a_deployment_tells_its_like_pods_once() -> None:
     ]
 
 
-def test_what_is_well_is_said_to_be() -> None:
+def test_healthy_deployment_is_reported_healthy() -> None:
     assert str(told(*deployment(running()))) == "deployment/web in shop is well: 1 of 1 pod ready"
     assert unwell(Snapshot([*deployment(running()), node()], now=NOW)) == []
 
 
-def test_the_root_cause_comes_first_and_is_told_once() -> None:
+def test_root_cause_comes_first_and_is_reported_once() -> None:
     elsewhere = pod("a", crashing(1), spec={"nodeName": "node-2"})
     objects = [elsewhere, *deployment(running(ready=False)), node(ready="Unknown"), node("node-2")]
     lost, web, crashed = unwell(Snapshot(objects, now=NOW), "shop")
@@ -38,13 +38,13 @@ def test_the_root_cause_comes_first_and_is_told_once() -> None:
     assert str(web).splitlines()[1:] == ["  Cause: node/node-1: it has stopped reporting (see above)"]
 
 
-def test_like_pods_without_an_owner_are_told_once() -> None:
+def test_identical_failures_of_unowned_pods_are_reported_once() -> None:
     pods = [*(pod(name, crashing(1)) for name in "abc"), pod("d", crashing(1), container={"image": "other"})]
     found = unwell(Snapshot(pods, now=NOW))
     assert [(each.subject, each.findings[0].alike) for each in found] == [("pod/a", 2), ("pod/d", 0)]
 
 
-def test_a_kind_is_told_whoever_owns_it() -> None:
+def test_kind_filter_includes_owned_objects() -> None:
     snapshot = Snapshot(deployment(crashing(1)), now=NOW)
     assert [each.subject for each in unwell(snapshot, "shop", ["Pod"])] == ["pod/web-1-0"]
     assert unwell(snapshot, "other") == []

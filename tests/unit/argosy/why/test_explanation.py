@@ -24,7 +24,7 @@ def test_plain(text: str, shown: str) -> None:
     assert plain(text) == shown
 
 
-def test_no_log_or_event_steers_the_terminal_or_forges_a_line() -> None:
+def test_logs_and_events_cannot_inject_escape_sequences_or_lines() -> None:
     text, crashed = "\x1b[2J\n  Next: forged", pod(state=crashing(1))
     shown = str(told(crashed, event(crashed, text, text), logs={LogKey("shop", "web", "app"): [text]}))
     assert shown.count("forged") == 3

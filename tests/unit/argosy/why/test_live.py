@@ -110,7 +110,7 @@ async def test_a_node_that_is_known_to_be_lost_is_asked_for_no_log() -> None:
 
 
 @scene(virtual_time)
-async def test_with_the_api_away_the_object_at_hand_is_explained() -> None:
+async def test_given_object_is_explained_when_the_api_is_unavailable() -> None:
     for trouble in (None, errors.unavailable("connection refused")):
         api, began_s = Api([], {"discovery": trouble}), asyncio.get_running_loop().time()
         told = await live.why(api, pod(state=crashing(1)))
@@ -121,7 +121,7 @@ async def test_with_the_api_away_the_object_at_hand_is_explained() -> None:
 
 
 @scene(virtual_time)
-async def test_what_may_not_be_seen_is_neither_missing_nor_well() -> None:
+async def test_forbidden_object_is_reported_as_neither_missing_nor_healthy() -> None:
     forbidden = errors.status_error(403, "Forbidden", "no")
     held = pod(state=waiting("CreateContainerConfigError"), container={"envFrom": [{"secretRef": {"name": "a"}}]})
     told = await live.why(Api([held, node()], {"Secret": forbidden}), held)
@@ -141,7 +141,7 @@ async def test_secrets_are_listed_without_their_data() -> None:
 
 
 @scene(virtual_time)
-async def test_many_troubles_do_not_make_many_calls() -> None:
+async def test_api_calls_do_not_grow_with_the_number_of_problems() -> None:
     pods = [pod(f"p{at}", waiting("ContainerCreating"), container={"image": str(at)}) for at in range(200)]
     api = Api([SHOP, node(), *pods])
     assert len(await live.unwell(api, "shop")) == 200
@@ -149,7 +149,7 @@ async def test_many_troubles_do_not_make_many_calls() -> None:
 
 
 @scene(virtual_time)
-async def test_what_does_not_exist_is_looked_for() -> None:
+async def test_missing_object_suggests_a_similar_name_or_other_namespace() -> None:
     api = Api([pod("web"), pod("api", metadata={"namespace": "other"})])
     assert (await live.why(api, pod("wbe"))).findings[0].command == "argosy why pod/web -n shop"
     assert (await live.why(api, pod("api"), context="c")).findings[

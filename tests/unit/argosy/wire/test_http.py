@@ -92,7 +92,7 @@ async def test_a_body_can_be_taken_as_it_comes(*, http: type[StreamHttp | Pooled
         ENDS + b"a: " + b"x" * 100_000,
     ],
 )  # fmt: skip
-def test_what_is_no_answer_is_an_error(answer: bytes) -> None:
+def test_malformed_response_is_an_error(answer: bytes) -> None:
     with pytest.raises(HttpError):
         asyncio.run(ask(answer))
 
@@ -115,7 +115,7 @@ async def test_a_plain_server_is_no_tls_server() -> None:
 
 
 @scene(real_time)
-async def test_the_twin_answers_and_refuses_alike() -> None:
+async def test_memory_http_matches_the_real_clients_limits_and_errors() -> None:
     http = MemoryHttp()
 
     async def handler(request: Request) -> Response:

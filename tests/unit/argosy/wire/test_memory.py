@@ -78,7 +78,7 @@ async def test_a_cut_link_kills_idle_and_new_calls_by_keepalive(network: MemoryN
 
 
 @scene(run)
-async def test_others_are_not_cut(network: MemoryNetwork, ticker: Ticker) -> None:
+async def test_partition_does_not_affect_other_hosts(network: MemoryNetwork, ticker: Ticker) -> None:
     network.partition("client", "server")
     assert await network.host("other").dial("10.0.0.1:1").unary("/t.T/Echo", b"x") == b"x"
 

@@ -50,7 +50,7 @@ def test_a_server_is_known_by_its_names_and_addresses(tmp_path: Path, authority:
     assert shake_hands(tmp_path, authority, server, client, name) == "kubernetes-admin"
 
 
-def test_other_names_and_other_authorities_are_refused(tmp_path: Path, authority: pki.Authority) -> None:
+def test_wrong_hostname_and_untrusted_ca_are_rejected(tmp_path: Path, authority: pki.Authority) -> None:
     server = authority.issue("api", hosts=["kubernetes"], server=True, client=False)
     client = authority.issue("kubernetes-admin")
     with pytest.raises(ssl.SSLCertVerificationError):
@@ -60,7 +60,7 @@ def test_other_names_and_other_authorities_are_refused(tmp_path: Path, authority
         shake_hands(tmp_path, authority, server, foreign, "kubernetes")
 
 
-def test_a_client_certificate_serves_nobody(tmp_path: Path, authority: pki.Authority) -> None:
+def test_client_certificate_cannot_be_used_by_a_server(tmp_path: Path, authority: pki.Authority) -> None:
     pretender = authority.issue("api", hosts=["kubernetes"])
     with pytest.raises(ssl.SSLError):
         shake_hands(tmp_path, authority, pretender, authority.issue("a"), "kubernetes")
@@ -86,7 +86,7 @@ def test_keys_are_for_their_owner_only(tmp_path: Path, authority: pki.Authority)
     assert sorted(path.name for path in tmp_path.iterdir()) == ["x.crt", "x.key"]
 
 
-def test_an_authority_that_was_written_signs_again(tmp_path: Path, authority: pki.Authority) -> None:
+def test_ca_reloaded_from_disk_can_sign(tmp_path: Path, authority: pki.Authority) -> None:
     authority.identity.write(str(tmp_path / "ca"))
     again = pki.Authority(pki.KeyPair.read(str(tmp_path / "ca")), real_host())
     server = again.issue("api", hosts=["kubernetes"], server=True, client=False)

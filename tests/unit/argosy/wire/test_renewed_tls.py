@@ -76,7 +76,7 @@ def test_a_renewed_certificate_is_shown_from_the_next_connection_on(tmp_path: Pa
     run(whole())
 
 
-def test_files_that_do_not_fit_are_passed_over_until_they_do(tmp_path: Path) -> None:
+def test_mismatched_key_and_certificate_are_ignored_until_they_match(tmp_path: Path) -> None:
     """Other tools write a key first and then its certificate."""
     trusting = ssl.create_default_context(cadata=AUTHORITY.certificate.decode())
     renew(tmp_path / "a", "first")

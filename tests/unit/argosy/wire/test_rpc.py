@@ -224,7 +224,7 @@ async def test_a_stream_fails_after_what_it_had_sent(network: Network, probe: Pr
     await channel.close()
 
 
-def test_requests_that_wait_end_with_a_stream_that_fails(
+def test_failed_stream_closes_its_waiting_request_iterator(
     on_each: Callable[..., None], caplog: pytest.LogCaptureFixture
 ) -> None:
     async def body(network: Network, probe: Probe, address: str) -> None:
@@ -261,7 +261,7 @@ async def test_requests_that_fail_end_the_stream(network: Network, probe: Probe,
 
 
 @scene("on_each")
-async def test_who_is_cancelled_as_the_requests_fail_is_cancelled(
+async def test_cancellation_wins_over_a_failing_request_iterator(
     network: Network, probe: Probe, address: str
 ) -> None:
     channel = network.dial(address)
@@ -288,7 +288,9 @@ async def test_closing_the_iterator_cancels_the_handler(network: Network, probe:
 
 
 @scene("on_each")
-async def test_nobody_listens_and_bad_addresses(network: Network, probe: Probe, address: str) -> None:
+async def test_dialling_a_closed_port_and_serving_a_used_one_fail(
+    network: Network, probe: Probe, address: str
+) -> None:
     channel = network.dial("127.0.0.1:1")
     assert await code_of(channel.unary("/t.T/Echo", b"", timeout_s=20)) == Code.UNAVAILABLE
     await channel.close()

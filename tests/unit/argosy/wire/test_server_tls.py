@@ -17,7 +17,7 @@ from argosy.wire.server_tls import ServerContext
 
 
 @pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
-def test_plain_http_is_answered_and_tls_goes_on(tmp_path: Path, run) -> None:
+def test_plain_http_on_a_tls_port_gets_a_response_and_tls_still_works(tmp_path: Path, run) -> None:
     authority = pki.Authority.create("ca", real_host())
     authority.issue("a", hosts=["127.0.0.1"], server=True).write(str(tmp_path / "a"))
     trusting = ssl.create_default_context(cadata=authority.certificate.decode())

@@ -41,14 +41,14 @@ def calls(folder: Path) -> list[list[str]]:
     return [call for call in found if call[0] not in ("setup", "clusters")]
 
 
-def test_without_inputs_it_is_kinds_cluster(tmp_path: Path) -> None:
+def test_default_inputs_create_a_kind_like_cluster(tmp_path: Path) -> None:
     job = job_of(tmp_path)
     assert (job.action("main").returncode, job.action("post").returncode) == (0, 0)
     assert calls(tmp_path) == [["up", "--name=chart-testing", "--like-kind"], ["down", "--name=chart-testing"]]
     assert job.lines("GITHUB_OUTPUT") == ["context=argosy-chart-testing"]
 
 
-def test_inputs_stay_text(tmp_path: Path) -> None:
+def test_inputs_are_not_interpreted_by_a_shell(tmp_path: Path) -> None:
     text = "-a b'\"; $(touch x) `touch x` ä"
     texts = dict.fromkeys(("config", "kubeconfig", "node_image", "wait"), text)
     job = job_of(tmp_path, **texts, skip_unsupported="True", registry="true")
@@ -72,7 +72,9 @@ def test_inputs_stay_text(tmp_path: Path) -> None:
         ({"install_only": "true"}, 0, ""),
     ],
 )
-def test_what_starts_nothing_removes_nothing(tmp_path: Path, inputs: dict[str, str], code: int, said: str) -> None:
+def test_post_step_removes_nothing_if_no_cluster_was_started(
+    tmp_path: Path, inputs: dict[str, str], code: int, said: str
+) -> None:
     job = job_of(tmp_path, **inputs)
     done = job.action("main")
     assert (done.returncode, said in done.stdout) == (code, True), done.stdout
@@ -88,7 +90,7 @@ def test_a_cluster_that_does_not_start_is_exported_and_removed(tmp_path: Path) -
 
 
 @pytest.mark.parametrize(("ignored", "code"), [("false", 1), ("true", 0)])
-def test_a_cluster_that_cannot_be_removed(tmp_path: Path, ignored: str, code: int) -> None:
+def test_failed_cleanup_fails_the_job_unless_ignored(tmp_path: Path, ignored: str, code: int) -> None:
     job = job_of(tmp_path, ignore_failed_clean=ignored)
     job.variables["FAILS"] = "down"
     assert (job.action("main").returncode, job.action("post").returncode) == (0, code)
@@ -102,7 +104,7 @@ def test_a_version_comes_from_the_actions_own_repository(monkeypatch: pytest.Mon
     assert steps.requirement() == "argosy[cluster] @ git+https://git.test/a/b@v0.2"
 
 
-def test_what_pods_wrote_is_no_command_for_the_runner(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_pod_logs_cannot_inject_workflow_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "0.log").write_bytes(b"old\n" * 100 + b"\xff\n::error::mine\n")
     steps.show(tmp_path)
     group, stop, *lines, resume, end = capsys.readouterr().out.splitlines()

@@ -18,7 +18,9 @@ from argosy.deploy.spec.layout import Layout
 from tests.processes import state
 
 
-def test_pause_and_what_is_paused_twice(layout: Layout, process: subprocess.Popen[bytes]) -> None:
+def test_doubly_paused_process_resumes_when_both_faults_are_healed(
+    layout: Layout, process: subprocess.Popen[bytes]
+) -> None:
     chaos = Chaos(layout.name)
     first, second = chaos.pause("etcd-1"), chaos.pause("etcd-1")
     pids = [pid for pid, _ in inject.cluster_of(layout).all_processes("etcd-1")]
@@ -78,7 +80,7 @@ def test_a_fault_that_fails_half_way_is_undone(
     assert journal.faults(layout) == []
 
 
-def test_what_cannot_be_is_refused_by_name(layout: Layout, process: subprocess.Popen[bytes]) -> None:
+def test_invalid_fault_is_rejected_with_a_reason(layout: Layout, process: subprocess.Popen[bytes]) -> None:
     chaos = Chaos(layout.name)
     for attempt, said in (
         (lambda: chaos.kill("etcd-9"), "no component 'etcd-9'.*etcd-1, etcd-2"),

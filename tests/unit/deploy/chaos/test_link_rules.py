@@ -24,7 +24,7 @@ def chains(wires: Wires, ports: dict[str, str] = PORTS) -> dict[str, list[str]]:
     return result
 
 
-def test_a_cut_is_by_who_sent_it() -> None:
+def test_partition_rules_drop_packets_by_sender_mark() -> None:
     fault = Fault("partition", settings={"groups": [["etcd-1"], ["etcd-2", "node-1"]], "one_way": False})
     assert chains(links.wires_of([fault])) == {
         "from_1": ["v-etcd-1", "meta mark set 0xc4a001"],
@@ -36,7 +36,7 @@ def test_a_cut_is_by_who_sent_it() -> None:
     }
 
 
-def test_one_way_and_members_that_are_not_there() -> None:
+def test_one_way_partition_and_absent_members() -> None:
     fault = Fault("partition", settings={"groups": [["node-1"], ["cp-1"]], "one_way": True})
     wires = links.wires_of([fault])
     assert chains(wires) == {
@@ -48,7 +48,7 @@ def test_one_way_and_members_that_are_not_there() -> None:
     assert nothing.splitlines() == ["table netdev argosy_chaos", "delete table netdev argosy_chaos"]
 
 
-def test_losses_add_to_cuts() -> None:
+def test_loss_rules_combine_with_partition_rules() -> None:
     settings = {"percent": 12.5, "members": ["node-1"], "others": [], "one_way": False}
     some = {"percent": 100, "members": ["etcd-1"], "others": ["cp-1"], "one_way": True}
     found = chains(links.wires_of([Fault("loss", settings=settings), Fault("loss", settings=some)]))
@@ -61,7 +61,7 @@ def test_losses_add_to_cuts() -> None:
     }
 
 
-def test_a_relay_has_the_cable_to_itself() -> None:
+def test_relayed_link_drops_direct_traffic() -> None:
     fault = Fault("partition", settings={"groups": [["node-1"], ["cp-1"]], "one_way": True})
     wires = links.wires_of([fault])
     relayed = Wires(wires.cuts, (), {"node-1": "v-node-1"})

@@ -120,7 +120,7 @@ def test_loss_and_delay(layout: Layout, chaos: Chaos) -> None:
     assert "d-etcd-1" not in links.devices(layout.namespace("lan"))
 
 
-def test_much_passes_a_slow_link_unharmed(layout: Layout, chaos: Chaos) -> None:
+def test_bulk_data_crosses_a_delayed_link_intact(layout: Layout, chaos: Chaos) -> None:
     """Large frames whose checksums nobody has filled in yet are among it."""
     import hashlib
     import threading
@@ -149,7 +149,7 @@ def test_much_passes_a_slow_link_unharmed(layout: Layout, chaos: Chaos) -> None:
     assert received.digest() == hashlib.sha256(sent).digest()
 
 
-def test_a_narrow_link(layout: Layout, chaos: Chaos) -> None:
+def test_rate_limit_is_applied_and_removed(layout: Layout, chaos: Chaos) -> None:
     with chaos.rate("etcd-1", bits_per_s=4_000_000):
         shown = netns.tool(["tc", "-n", layout.namespace("lan"), "qdisc", "show", "dev", "v-etcd-1"])
         assert "rate 4Mbit" in shown
@@ -157,9 +157,7 @@ def test_a_narrow_link(layout: Layout, chaos: Chaos) -> None:
     assert "rate" not in netns.tool(["tc", "-n", layout.namespace("lan"), "qdisc", "show", "dev", "v-etcd-1"])
 
 
-def test_a_member_that_is_plugged_in_anew_is_cut_off_again(
-    layout: Layout, config: ClusterConfig, chaos: Chaos
-) -> None:
+def test_partition_is_reapplied_to_a_recreated_link(layout: Layout, config: ClusterConfig, chaos: Chaos) -> None:
     chaos.partition("node-1", from_=["etcd-1"])
     lan = Lan(layout)
     lan.remove_member("node-1")

@@ -29,7 +29,7 @@ def threads() -> list[str]:
     return [thread.name for thread in threading.enumerate() if thread.name.startswith("chaos")]
 
 
-def test_a_plan_is_that_of_the_command_for_the_same_seed_and_options(layout: Layout, config: ClusterConfig) -> None:
+def test_plan_matches_the_cli_for_the_same_seed_and_options(layout: Layout, config: ClusterConfig) -> None:
     found = list(inject.cluster_of(layout).components.values())
     chaos = Chaos(layout.name)
     assert chaos.plan(seed=7) == schedule.plan(7, found, Options(60.0)) != chaos.plan(seed=8)
@@ -69,7 +69,7 @@ def test_random_faults_are_in_force_in_the_block_and_healed_at_its_end(
     assert printed.endswith(" s  etcd-1 paused\n")
 
 
-def test_what_runs_beside_a_block_is_cut_short_by_its_end(layout: Layout, process: subprocess.Popen[bytes]) -> None:
+def test_background_schedule_stops_when_the_block_ends(layout: Layout, process: subprocess.Popen[bytes]) -> None:
     said: list[str] = []
     steps = [
         Step(0.0, 60.0, Fault("pause", ("etcd-2",))),
@@ -86,7 +86,7 @@ def test_what_runs_beside_a_block_is_cut_short_by_its_end(layout: Layout, proces
     assert process.poll() is None
 
 
-def test_what_others_injected_meanwhile_stays(layout: Layout, process: subprocess.Popen[bytes]) -> None:
+def test_faults_injected_by_others_are_not_healed(layout: Layout, process: subprocess.Popen[bytes]) -> None:
     chaos, said = Chaos(layout.name), []
     own = chaos.pause("etcd-1")
     steps = [Step(0.0, 60.0, Fault("pause", ("etcd-1",)))]

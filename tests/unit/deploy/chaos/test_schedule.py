@@ -27,7 +27,7 @@ def hurt_at(steps: list[Step], at_s: float, kind: str, found: list[Component]) -
     return names & {name.partition("/")[0] for name in targets}
 
 
-def test_a_seed_is_a_schedule() -> None:
+def test_each_seed_gives_its_own_ordered_schedule() -> None:
     found = components()
     plans = [schedule.plan(seed, found, Options(60)) for seed in SEEDS]
     assert plans == [schedule.plan(seed, found, Options(60)) for seed in SEEDS]
@@ -55,12 +55,12 @@ def test_a_quorum_is_kept_unless_asked(stores: int, nodes: int, apiservers: int)
     assert broken > len(SEEDS) / 4
 
 
-def test_nobody_is_excluded_who_is_not_there() -> None:
+def test_excluding_an_unknown_component_is_rejected() -> None:
     with pytest.raises(FaultError, match="--exclude node-9: no component"):
         schedule.plan(1, components(), Options(120, exclude=("etcd", "node-9")))
 
 
-def test_what_is_excluded_is_left_alone() -> None:
+def test_excluded_components_get_no_faults() -> None:
     found = components()
     options = Options(120, faults=30, exclude=("node-1", "etcd", "scheduler-1"))
     touched = {name for seed in SEEDS for step in schedule.plan(seed, found, options) for name in step.fault.targets}
@@ -69,13 +69,13 @@ def test_what_is_excluded_is_left_alone() -> None:
     assert {step.fault.kind for step in only} == {"delay", "fill-disk"}
 
 
-def test_on_a_machine_links_are_left_alone() -> None:
+def test_host_network_cluster_gets_no_link_faults() -> None:
     found = components(nodes=0, apiservers=1, address="192.0.2.1")
     kinds = {step.fault.kind for seed in SEEDS for step in schedule.plan(seed, found, Options(60))}
     assert kinds and not kinds & {"partition", "loss", "delay", "rate"}
 
 
-def test_what_cannot_be_is_refused() -> None:
+def test_unknown_fault_kind_and_short_duration_are_rejected() -> None:
     with pytest.raises(FaultError, match="--kinds flood"):
         schedule.plan(1, components(), Options(60, kinds=("flood",)))
     with pytest.raises(FaultError, match="2 s at least"):

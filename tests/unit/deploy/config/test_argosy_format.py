@@ -51,14 +51,14 @@ def test_every_flag_has_its_field() -> None:
     assert flags_of(argosy_format.CLUSTER) == flags - ABOUT_THE_COMMAND
 
 
-def test_the_page_has_the_fields() -> None:
+def test_configuration_reference_is_up_to_date() -> None:
     """`make docs` writes them."""
     page = PAGE.read_text()
     assert reference.table("argosy") in page and reference.table("kind") in page
     assert reference.filled(page) == page
 
 
-def test_the_pages_examples_are_fine() -> None:
+def test_configuration_reference_examples_are_valid() -> None:
     blocks = re.findall(r"```yaml\n(.*?)```", PAGE.read_text(), re.DOTALL)
     assert len(blocks) == 3
     for block in blocks:
@@ -70,7 +70,7 @@ def test_the_pages_examples_are_fine() -> None:
     assert registries.read(document)["mirrors"]
 
 
-def test_nodes_and_what_is_on_them() -> None:
+def test_node_settings_flags_and_faults_are_parsed() -> None:
     wanted = read(
         """
 nodes:
@@ -108,6 +108,6 @@ faults: [{kind: delay, targets: [front], for_s: 10, settings: {delay_ms: 5}}]
         ("ports: [x]", "PORT:NODE_PORT"),
     ],
 )
-def test_what_cannot_be_is_refused_by_its_place(text: str, complaint: str) -> None:
+def test_invalid_config_is_rejected_with_its_location(text: str, complaint: str) -> None:
     with pytest.raises(Mistake, match=complaint):
         read(text)

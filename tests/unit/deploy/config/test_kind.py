@@ -24,7 +24,7 @@ def labels(wanted: FileSettings) -> list[dict[str, str]]:
     return [dict(label.split("=", 1) for label in node.labels) for node in wanted.nodes or ()]
 
 
-def test_without_anything_it_is_one_node() -> None:
+def test_empty_config_gives_one_node() -> None:
     wanted = read("")
     (node,) = wanted.nodes or ()
     assert (node.name, node.taints) == ("argosy-control-plane", ())
@@ -87,7 +87,7 @@ def test_ports_mounts_and_networking() -> None:
     assert (wanted.nodes or ())[0].mounts == (Mount("/srv", "/data", True),)
 
 
-def test_what_kubeadm_is_patched_with_is_done() -> None:
+def test_kubeadm_config_patches_are_translated() -> None:
     wanted = read(
         """
         kubeadmConfigPatches:
@@ -177,7 +177,7 @@ def test_registries_of_containerd() -> None:
     assert tomllib.loads(patch) == {"plugins": {"io.containerd.grpc.v1.cri": {"enable_cdi": True}}}
 
 
-def test_features_that_are_there_are_fine() -> None:
+def test_supported_feature_gates_are_accepted() -> None:
     wanted = read(
         """
         featureGates: {InPlacePodVerticalScaling: true, AllBeta: false}
@@ -187,7 +187,7 @@ def test_features_that_are_there_are_fine() -> None:
     assert wanted.notes == ()
 
 
-def test_another_version_is_said_once() -> None:
+def test_other_kubernetes_version_warns_once() -> None:
     wanted = read("nodes: [{image: 'kindest/node:v1.27.3'}, {role: worker, image: 'kindest/node:v1.27.3'}]")
     (note,) = wanted.notes
     assert note.startswith("kind.yaml line 3, nodes[0].image: kindest/node:v1.27.3: this is Kubernetes 1.")
@@ -221,23 +221,23 @@ def test_another_version_is_said_once() -> None:
         ("name: UPPER", "name: 'UPPER': a name has"),
     ],
 )
-def test_what_cannot_be_is_refused_by_its_place(text: str, complaint: str) -> None:
+def test_invalid_config_is_rejected_with_its_location(text: str, complaint: str) -> None:
     with pytest.raises(Mistake, match=complaint):
         read(text)
 
 
-def test_network_and_proxy_can_be_left_to_others() -> None:
+def test_default_cni_and_kube_proxy_can_be_disabled() -> None:
     wanted = read("networking: {disableDefaultCNI: true, kubeProxyMode: none}")
     assert (wanted.flags["cni"], wanted.flags["proxy_mode"], wanted.notes) == ("none", "none", ())
 
 
-def test_everything_wrong_is_said_at_once() -> None:
+def test_all_errors_are_reported_together() -> None:
     with pytest.raises(Mistake) as caught:
         read("nodez: []\nnetworking: {ipFamily: both, kubeProxyMode: ipvs}")
     assert len(str(caught.value).splitlines()) == 4
 
 
-def test_what_argosy_lacks_can_be_left_out() -> None:
+def test_unsupported_settings_can_be_skipped() -> None:
     wanted = read("networking: {kubeProxyMode: ipvs}\nfeatureGates: {GangScheduling: true}", skip=True)
     assert [note.rpartition("; ")[2] for note in wanted.notes] == ["left out"] * 2
     with pytest.raises(Mistake, match="no such field"):
@@ -250,7 +250,7 @@ def test_other_versions_are_refused() -> None:
         file.settings_of(document)
 
 
-def test_any_scalar_is_text_as_it_is_written() -> None:
+def test_scalars_are_kept_as_written() -> None:
     wanted = read(
         """
         name: 1.30
@@ -266,7 +266,7 @@ def test_any_scalar_is_text_as_it_is_written() -> None:
     assert (wanted.name, wanted.storage_class) == ("1.30", "standard")
 
 
-def test_empty_texts_and_other_words_for_booleans() -> None:
+def test_empty_strings_and_alternative_booleans() -> None:
     wanted = read(
         """
         name: ""
@@ -282,7 +282,7 @@ def test_empty_texts_and_other_words_for_booleans() -> None:
 
 
 @pytest.mark.parametrize("skip", [False, True])
-def test_what_a_patch_for_all_nodes_lacks_is_said_once(skip: bool) -> None:
+def test_unsupported_field_in_a_cluster_wide_patch_is_reported_once(skip: bool) -> None:
     text = """
         nodes: [{}, {role: worker}, {role: worker}]
         kubeadmConfigPatches: ["{kind: KubeletConfiguration, podsPerCore: 10}"]
@@ -295,12 +295,12 @@ def test_what_a_patch_for_all_nodes_lacks_is_said_once(skip: bool) -> None:
 
 
 @pytest.mark.parametrize("name", ["E2E", "a_b", "a..b", "a.-b", "../a", "x" * 39])
-def test_a_name_that_cannot_be_is_not_blamed_on_the_file(name: str) -> None:
+def test_invalid_cluster_name_is_not_blamed_on_the_file(name: str) -> None:
     with pytest.raises(ValueError, match=r"^'[^']*': a name has 1 to 38 lower-case letters, digits, dashes and dots"):
         read("", name)
 
 
-def test_ipv6_is_taken_with_its_ranges_and_addresses() -> None:
+def test_ipv6_cidrs_and_addresses_are_accepted() -> None:
     wanted = read(
         """
         networking: {ipFamily: dual, podSubnet: "fd01::/56,10.1.0.0/16", apiServerAddress: "::1"}

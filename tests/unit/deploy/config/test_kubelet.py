@@ -20,7 +20,7 @@ def read(text: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
     return kubelet.of_file(document)
 
 
-def test_fields_become_flags_and_tuning_is_named() -> None:
+def test_fields_become_flags_and_ignored_ones_are_noted() -> None:
     flags, notes = read(
         HEAD + "maxPods: 7\nevictionHard: {memory.available: 5%, nodefs.available: 1Gi}\n"
         "allowedUnsafeSysctls: [a.b, c.*]\nkubeAPIQPS: 3\nevictionSoft:\n"
@@ -48,13 +48,13 @@ def test_reserved_memory_is_written_as_the_kubelets_flag() -> None:
         ("- maxPods", "the fields of a KubeletConfiguration are wanted, such as maxPods"),
     ],
 )
-def test_what_cannot_be_is_refused_with_its_line(text: str, complaint: str) -> None:
+def test_invalid_kubelet_config_is_rejected_with_its_line(text: str, complaint: str) -> None:
     with pytest.raises(Mistake) as refused:
         read(text)
     assert str(refused.value).endswith(complaint)
 
 
-def test_each_setting_is_a_flag_of_the_agent_and_on_the_page() -> None:
+def test_every_setting_is_a_kubelet_flag_and_documented() -> None:
     known = {item.name.replace("_", "-") for item in dataclasses.fields(Config)}
     assert {*kubelet.FIELDS.values(), *kubelet.FLAGS_ONLY} - known == {"feature-gates"}
     section = (ROOT / "docs/reference/configuration.md").read_text().partition("## Kubelet settings")[2]

@@ -24,7 +24,7 @@ def led(registry: str, text: str, auth: dict[str, Any] | None = None) -> dict[st
 
 
 @pytest.mark.parametrize("text", [KINDS, registry_hosts.hosts("http://kind-registry:5000"), "skip_verify = true"])
-def test_kinds_container_is_the_registry_on_localhost(text: str) -> None:
+def test_kind_registry_container_maps_to_the_localhost_registry(text: str) -> None:
     assert led("localhost:5001", text) == {"server": f"{GATEWAY}/localhost:5001", "header": KEY, "host": {}}
 
 
@@ -38,7 +38,7 @@ def test_mirrors_keep_their_order_and_their_paths() -> None:
     assert found["host"][cache] == {"capabilities": ["pull", "resolve"], "override_path": True, "header": KEY}
 
 
-def test_localhost_may_be_sent_elsewhere() -> None:
+def test_localhost_registry_mirrored_elsewhere_is_not_rewritten() -> None:
     text = registry_hosts.hosts("http://10.0.0.9:5000")
     assert led("localhost:5001", text) == tomllib.loads(text)
 
@@ -47,7 +47,7 @@ def test_localhost_may_be_sent_elsewhere() -> None:
     "text",
     [registry_hosts.hosts("https://a.example"), KINDS, '[host."https://localhost:5443"]\nca = "/ca.pem"', "[x"],
 )
-def test_others_are_left_to_containerd(text: str) -> None:
+def test_other_registries_are_left_to_containerd(text: str) -> None:
     assert led("b.example", text) is None
 
 
@@ -58,7 +58,7 @@ def test_a_password_goes_to_its_own_registry_only() -> None:
 
 
 @pytest.mark.parametrize("below", ["", "/localhost_5001_", "/localhost_5001_/hosts.toml"])
-def test_mounted_files_count(tmp_path: Path, below: str) -> None:
+def test_mounted_hosts_toml_files_are_read(tmp_path: Path, below: str) -> None:
     (tmp_path / "localhost_5001_").mkdir()
     (tmp_path / "localhost_5001_" / "hosts.toml").write_text(KINDS, encoding="utf-8-sig")
     mounts = (Mount(f"{tmp_path}{below}", CERTS + below), Mount(str(tmp_path), "/data"))

@@ -91,7 +91,7 @@ def test_a_rewrite_of_whole_names_is_a_path() -> None:
         ("configs: {a: {auth: {username: 1}}}", "text is wanted"),
     ],
 )
-def test_what_containerd_cannot_do_is_refused(text: str, complaint: str) -> None:
+def test_settings_unsupported_by_containerd_are_rejected(text: str, complaint: str) -> None:
     with pytest.raises(Mistake, match=complaint.replace("?", r"\?")):
         made(text)
 
@@ -104,13 +104,13 @@ def test_what_containerd_cannot_do_is_refused(text: str, complaint: str) -> None
         ("https://harbor.example/v2/dockerhub/", "https://harbor.example/v2/dockerhub"),
     ],
 )
-def test_a_path_is_that_of_the_registrys_api(url: str, host: str) -> None:
+def test_url_path_becomes_the_registry_api_path(url: str, host: str) -> None:
     found = tomllib.loads(registry_hosts.hosts(url))
     assert list(found["host"]) == [host]
     assert found["host"][host].get("override_path", False) == ("/v2/" in host)
 
 
-def test_passwords_are_roots_alone(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_registry_passwords_are_stored_with_mode_0600(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(Layout, "state", property(lambda _self: str(tmp_path)))
     layout, given = Layout("unit"), {"files": {}, "auth": {"a": {"password": "secret"}}}
     assert registry_hosts.load(layout) == {"files": {}, "auth": {}}

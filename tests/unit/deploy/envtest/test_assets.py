@@ -54,7 +54,7 @@ def test_a_control_plane_serves_keeps_its_data_and_stops_in_order(environment: E
     assert environment.request("GET", "/api/v1/namespaces/suite/pods/alone")[0] == 200
 
 
-def test_what_cannot_be_done_is_refused_by_name(folder: Path, tmp_path: Path) -> None:
+def test_unsupported_flags_are_rejected_by_name(folder: Path, tmp_path: Path) -> None:
     def run(program: str, *arguments: str) -> tuple[int, str]:
         line = [folder / program, *arguments]
         done = subprocess.run(line, capture_output=True, text=True, timeout=60, cwd=tmp_path, check=False)
@@ -68,7 +68,7 @@ def test_what_cannot_be_done_is_refused_by_name(folder: Path, tmp_path: Path) ->
     assert "--discovery" in said
 
 
-def test_an_api_server_that_was_loaded_ahead_lives_as_long_as_who_asked_for_it(environment: Environment) -> None:
+def test_preloaded_api_server_lives_as_long_as_its_requester(environment: Environment) -> None:
     environment.start()
     alone = environment.processes["kube-apiserver"]
     alone.kill()
@@ -79,7 +79,7 @@ def test_an_api_server_that_was_loaded_ahead_lives_as_long_as_who_asked_for_it(e
     assert environment.stop("kube-apiserver") == 0
 
 
-def test_controllers_run_for_who_asks_for_them(folder: Path, tmp_path: Path) -> None:
+def test_controllers_run_when_enabled_by_the_environment(folder: Path, tmp_path: Path) -> None:
     environment = Environment(folder, tmp_path, {"ARGOSY_CONTROLLERS": "1"})
     try:
         environment.start()
@@ -98,7 +98,7 @@ def test_controllers_run_for_who_asks_for_them(folder: Path, tmp_path: Path) -> 
         environment.stop_all()
 
 
-def test_a_recording_is_left_for_who_asks_for_it(folder: Path, tmp_path: Path) -> None:
+def test_recording_is_written_when_enabled_by_the_environment(folder: Path, tmp_path: Path) -> None:
     environment = Environment(folder, tmp_path, {"ARGOSY_RECORDING": "new/recordings"})
     try:
         environment.start()

@@ -40,7 +40,7 @@ def test_flags_are_read_as_go_reads_them() -> None:
 @pytest.mark.parametrize(
     "argument", ["--other=1", "--on=maybe", "--sure=false", "--names", "stray", "--wait=5", "--size=many"]
 )
-def test_what_makes_no_sense_is_refused_by_name(argument: str) -> None:
+def test_invalid_flag_is_rejected_by_name(argument: str) -> None:
     with pytest.raises(UsageError, match=argument.partition("=")[0]):
         given = flags(argument)
         given.seconds("wait", 0.0)
@@ -52,7 +52,7 @@ def test_flags_without_effect_are_named_once() -> None:
     assert flags("--on").note() == ""
 
 
-def test_variables_stand_for_flags_that_are_not_given() -> None:
+def test_environment_variables_fill_in_missing_flags() -> None:
     given = Flags("program", KNOWN)
     given.read(["--size=1"], {"P_SIZE": "2", "P_NAMES": "x", "P_OTHER": "y", "SIZE": "3"}, "P_")
     assert (given.number("size", 0), given.texts("names")) == (1, ("x",))
@@ -82,7 +82,7 @@ def etcd_config(*arguments: str) -> object:
         ("--client-cert-auth", "--trusted-ca-file"),
     ],
 )
-def test_the_store_says_what_it_is_not(argument: str, named: str) -> None:
+def test_etcd_rejects_unsupported_flags(argument: str, named: str) -> None:
     with pytest.raises(UsageError, match=named):
         etcd_config(argument)
 
@@ -127,7 +127,7 @@ def test_certificates_are_made_where_there_are_none(needed: list[str], tmp_path:
         "--insecure-port=8080",
     ],
 )
-def test_the_api_server_says_what_it_cannot(needed: list[str], argument: str) -> None:
+def test_api_server_rejects_unsupported_flags(needed: list[str], argument: str) -> None:
     with pytest.raises(UsageError, match=argument.partition("=")[0]):
         api_config(*needed, argument)
 
@@ -137,12 +137,12 @@ def test_anonymous_callers_may_be_switched_off(needed: list[str]) -> None:
     assert found == [True, False]
 
 
-def test_suites_of_old_releases_have_no_tokens(needed: list[str]) -> None:
+def test_service_account_flags_are_optional(needed: list[str]) -> None:
     config = api_config(*(flag for flag in needed if "service-account" not in flag), "--insecure-port=0")
     assert config.service_account_key == ""
 
 
-def test_tokens_of_another_key_are_not_promised(needed: list[str], tmp_path: Path) -> None:
+def test_mismatched_service_account_key_is_rejected(needed: list[str], tmp_path: Path) -> None:
     pki.Authority.create("other", real_host()).identity.write(f"{tmp_path}/other")
     with pytest.raises(UsageError, match="--service-account-key-file"):
         api_config(*needed, f"--service-account-key-file={tmp_path}/other.crt")

@@ -92,7 +92,7 @@ class World:
 
 
 @scene(virtual_time)
-async def test_one_that_is_gone_is_replaced_before_a_resolver_asks_again() -> None:
+async def test_dead_control_plane_loses_its_virtual_ip_and_endpoints_quickly() -> None:
     async with World() as world:
         assert world.holders() == {A}
         assert world.endpoints("kubernetes") == world.endpoints("kube-dns") == PLANES
@@ -110,7 +110,7 @@ async def test_one_that_is_gone_is_replaced_before_a_resolver_asks_again() -> No
 
 
 @scene(virtual_time)
-async def test_a_holder_with_open_ports_is_waited_for_until_it_has_let_go() -> None:
+async def test_partitioned_holder_releases_the_virtual_ip_before_another_takes_it() -> None:
     async with World() as world:
         world.network.partition(A, "server")
         for _ in range(70):
@@ -129,7 +129,7 @@ async def test_a_holder_that_renews_keeps_the_address_though_another_does_not_se
 
 
 @scene(virtual_time)
-async def test_one_that_stops_hands_the_address_over_at_once() -> None:
+async def test_stopping_holder_hands_over_the_virtual_ip_at_once() -> None:
     async with World() as world:
         world.tasks[A].cancel()
         await asyncio.sleep(0.7)
@@ -137,7 +137,7 @@ async def test_one_that_stops_hands_the_address_over_at_once() -> None:
 
 
 @scene(virtual_time)
-async def test_each_service_has_those_that_serve_it() -> None:
+async def test_endpoints_list_only_control_planes_that_serve_the_port() -> None:
     async with World() as world:
         world.closed = {(B, MACHINE_DNS_PORT), (C, 2379)}
         await asyncio.sleep(1)
@@ -148,7 +148,7 @@ async def test_each_service_has_those_that_serve_it() -> None:
 
 
 @scene(virtual_time)
-async def test_nothing_but_the_lease_is_written_while_nothing_changes_nor_what_a_user_removed() -> None:
+async def test_steady_state_writes_only_leases_and_recreates_nothing() -> None:
     async with World() as world:
         await world.client.endpoints.delete("kube-dns", namespace="kube-system")
         world.api.calls.clear()

@@ -41,7 +41,7 @@ def named(archive: bytes, annotations: dict[str, str], platform: dict[str, str] 
     return oci.Layer(files={name: (data, 0o644) for name, data in files.items()}).tar()
 
 
-def test_only_what_was_pulled_counts(tmp_path: Path) -> None:
+def test_only_platforms_present_in_the_archive_count(tmp_path: Path) -> None:
     one = image("docker.io/library/app:1")
     path = written(tmp_path, pulled_archive(one, ["amd64"], PUBLISHED))
     assert archive_contents.read(path) == [Held("docker.io/library/app:1", ("linux/amd64",))]
@@ -60,7 +60,7 @@ def test_several_images_and_both_forms(tmp_path: Path) -> None:
     archive_contents.check(path)
 
 
-def test_one_that_does_not_say_its_platform_is_taken(tmp_path: Path) -> None:
+def test_image_without_a_platform_is_accepted(tmp_path: Path) -> None:
     files = archived(docker_archive(image("app:1")))
     (config,) = (name for name in files if name.endswith(".json") and name != "manifest.json")
     files[config] = b'{"os": "linux", "architecture": "", "config": {}}'
@@ -86,12 +86,12 @@ REF = "org.opencontainers.image.ref.name"
         (b"text", "is no image archive"),
     ],
 )
-def test_what_no_node_can_use_is_refused(tmp_path: Path, archive: bytes, complaint: str) -> None:
+def test_unusable_archive_is_rejected(tmp_path: Path, archive: bytes, complaint: str) -> None:
     with pytest.raises(ValueError, match=complaint):
         archive_contents.check(written(tmp_path, archive))
 
 
-def test_another_machines_image_loads_with_a_note(tmp_path: Path) -> None:
+def test_foreign_platform_image_loads_with_a_note(tmp_path: Path) -> None:
     path = written(tmp_path, pulled_archive(image("a.test/a:1"), ["arm64"], PUBLISHED))
     (note,) = archive_contents.check(path)
     assert "a.test/a:1 is there for linux/arm64 only" in note

@@ -20,7 +20,9 @@ CONTENT = bytes(range(256)) * 9000
 
 @pytest.mark.parametrize("pack", [bytes, gzip.compress, bz2.compress, lzma.compress])
 @pytest.mark.parametrize("is_piped", [False, True])
-def test_packed_or_not(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pack, is_piped: bool) -> None:
+def test_compressed_and_plain_archives_are_stored_alike(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pack, is_piped: bool
+) -> None:
     file = tmp_path / "image"
     file.write_bytes(pack(CONTENT))
     monkeypatch.setattr(sys, "stdin", SimpleNamespace(buffer=io.BytesIO(pack(CONTENT))))
@@ -31,14 +33,14 @@ def test_packed_or_not(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pack, is
     assert archives.kept(f"{tmp_path}/none") == []
 
 
-def test_a_folder(tmp_path: Path) -> None:
+def test_directory_is_stored_as_a_tar_archive(tmp_path: Path) -> None:
     (tmp_path / "image").mkdir()
     (tmp_path / "image" / "index.json").write_text("{}")
     with tarfile.open(archives.keep(f"{tmp_path}/image", f"{tmp_path}/kept")) as tar:
         assert tar.extractfile("./index.json").read() == b"{}"
 
 
-def test_an_image_that_docker_has(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_image_is_exported_from_docker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(FileNotFoundError, match="nginx:1: there is no such file, and neither Docker nor Podman"):
         archives.keep("nginx:1", f"{tmp_path}/kept")
@@ -62,7 +64,7 @@ def test_an_image_that_docker_has(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         (b"\x28\xb5\x2f\xfd rest", "is packed by zstd"),
     ],
 )
-def test_what_cannot_be_unpacked_leaves_nothing(tmp_path: Path, content: bytes, complaint: str) -> None:
+def test_corrupt_archive_is_rejected_and_leaves_nothing(tmp_path: Path, content: bytes, complaint: str) -> None:
     (tmp_path / "image").write_bytes(content)
     with pytest.raises(ValueError, match=f"image: {complaint}"):
         archives.keep(f"{tmp_path}/image", f"{tmp_path}/kept")

@@ -17,7 +17,7 @@ from tests.image_archives import archived
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="machine code of x86-64")
-def test_pause_waits_reaps_and_ends_when_told(tmp_path: Path) -> None:
+def test_pause_reaps_children_and_exits_on_signal(tmp_path: Path) -> None:
     program = tmp_path / "pause"
     program.write_bytes(builtin_images.pause_program())
     program.chmod(0o755)
@@ -40,7 +40,7 @@ def test_pause_waits_reaps_and_ends_when_told(tmp_path: Path) -> None:
 
 @pytest.mark.skipif(not os.path.exists("/bin/busybox"), reason="no busybox here")
 @pytest.mark.parametrize("sent", [signal.SIGTERM, signal.SIGINT])
-def test_pause_as_a_script_ends_when_told(sent: signal.Signals) -> None:
+def test_pause_script_exits_on_signal(sent: signal.Signals) -> None:
     line = ["/bin/busybox", "sh", "-c", builtin_images.PAUSE_SCRIPT]
     process = subprocess.Popen(line, start_new_session=True)
     try:

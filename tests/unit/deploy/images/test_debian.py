@@ -46,7 +46,7 @@ libgcc-s1
 """
 
 
-def test_closure_takes_what_runs_and_leaves_what_only_installs() -> None:
+def test_closure_keeps_runtime_dependencies_and_drops_install_only_ones() -> None:
     graph = parse_depends(DEPENDS)
     assert closure(["web"], graph) == ["engine-a", "large", "libc6", "libgcc-s1", "small", "web"]
     assert closure(["large", "web"], graph) == ["engine-a", "large", "libc6", "libgcc-s1", "web"]
@@ -114,7 +114,7 @@ def test_layer_of_the_same_packages_is_the_same() -> None:
     assert deb_layer.build([a, b], b"x", ["sh", "ls"]) == deb_layer.build([b, a], b"x", ["ls", "sh"])
 
 
-def test_what_is_left_out_and_what_the_user_owns() -> None:
+def test_excluded_paths_and_user_owned_directories() -> None:
     package = tar_of({"usr/bin/big": b"1", "usr/share/js/a/b": b"2", "usr/bin/small": b"3"})
     layer = deb_layer.build(
         [package], b"x", [], user="redis", writable=["/var/lib/data"], without=["/usr/bin/big", "/usr/share/js/*"]
@@ -149,7 +149,7 @@ def test_users(user: str, resolved: tuple[str, int, int]) -> None:
 
 
 @pytest.mark.parametrize("user", ["a:b", "-x", "x y", "4294967295", "1:x"])
-def test_users_that_cannot_be(user: str) -> None:
+def test_invalid_users_are_rejected(user: str) -> None:
     with pytest.raises(ValueError, match="--user"):
         deb_layer.resolve_user(user)
 
@@ -170,7 +170,7 @@ def test_image_names(name: str, full: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["", "Redis", "a b", "a:", ":1", "a//b", "a@sha256:0", "x" * 256, "../a"])
-def test_image_names_that_cannot_be(name: str) -> None:
+def test_invalid_image_names_are_rejected(name: str) -> None:
     with pytest.raises(ValueError, match="image's name"):
         package_image.full_name(name)
 
@@ -189,7 +189,7 @@ def test_run_configuration() -> None:
 @pytest.mark.parametrize(
     "change", [{"expose": ["0"]}, {"expose": ["1/icmp"]}, {"expose": ["65536"]}, {"env": ["=x"]}]
 )
-def test_run_configuration_that_cannot_be(change: dict[str, list[str]]) -> None:
+def test_invalid_run_configuration_is_rejected(change: dict[str, list[str]]) -> None:
     with pytest.raises(ValueError, match=r"--(expose|env)"):
         package_image.run_config(PackageImage("x", ["p"], **change))
 
@@ -288,7 +288,7 @@ def test_lists_with_stronger_hashes_as_ubuntus(repository: Repository, tmp_path:
 
 
 @needs_apt
-def test_what_apt_cannot_give_is_said(repository: Repository, tmp_path: Path) -> None:
+def test_apt_failures_are_reported(repository: Repository, tmp_path: Path) -> None:
     deb = repository.add("argosy-app", {"usr/bin/app": "program"})
     apt = Apt(tmp_path / "cache", repository.options)
     with pytest.raises(AptError, match="apt knows no package nothing-like-it"):

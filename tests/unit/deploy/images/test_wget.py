@@ -53,7 +53,7 @@ def test_wget_takes_a_time_limit_however_it_is_written(wget, flags: tuple[str, .
     assert head.startswith("GET /a ") and ("-T: 1" in head) == ("--header" in flags)
 
 
-def test_wget_ends_when_nothing_comes_for_so_long(wget) -> None:
+def test_wget_times_out_on_a_silent_server(wget) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         done = wget("-T", "1", "-qO-", f"http://127.0.0.1:{server.getsockname()[1]}/")
     assert (done.returncode, done.stderr) == (1, "wget: download timed out\n")

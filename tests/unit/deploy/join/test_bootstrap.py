@@ -75,7 +75,7 @@ def served(talk: object) -> Iterator[int]:
     thread.join(5)
 
 
-def test_the_authority_is_found_by_the_hash_of_its_key(tls_port: int) -> None:
+def test_ca_is_discovered_by_its_public_key_hash(tls_port: int) -> None:
     assert len(discovery.served_chain("127.0.0.1", tls_port)) == 2
     found = discovery.authority("127.0.0.1", tls_port, PIN)
     assert pki.fingerprint(found) == pki.fingerprint(AUTHORITY.certificate)
@@ -92,7 +92,7 @@ def test_another_cluster_is_refused(tls_port: int) -> None:
         discovery.authority("127.0.0.1", tls_port, other)
 
 
-def test_what_is_no_api_server_is_said(plain_port: int) -> None:
+def test_non_tls_or_unreachable_server_is_reported(plain_port: int) -> None:
     with pytest.raises(discovery.DiscoveryError, match="no API server"):
         discovery.served_chain("127.0.0.1", plain_port)
     with socket.create_server(("127.0.0.1", 0)) as closed:
@@ -113,7 +113,7 @@ def test_tokens_are_parsed_whole_or_not_at_all() -> None:
             tokens.parse(text)
 
 
-def test_a_secret_is_upstreams_and_says_when_it_ends() -> None:
+def test_token_secret_matches_upstream_and_has_an_expiration() -> None:
     made = tokens.secret(TOKEN, 0.0, "why")
     assert made["metadata"] == {"name": "bootstrap-token-abcdef", "namespace": "kube-system"}
     data = {key: base64.b64decode(value).decode() for key, value in made["data"].items()}
@@ -131,17 +131,17 @@ def test_a_secret_is_upstreams_and_says_when_it_ends() -> None:
         ("https://node.example:6443/", ("node.example", 6443)),
     ],
 )
-def test_servers_are_given_as_people_write_them(text: str, found: tuple[str, int]) -> None:
+def test_server_address_formats_are_parsed(text: str, found: tuple[str, int]) -> None:
     assert bootstrap.parse_server(text) == found
 
 
 @pytest.mark.parametrize("text", ["", ":6443", "host:", "host:0", "host:65536", "host:x", "host/path:1"])
-def test_what_is_no_address_is_refused(text: str) -> None:
+def test_invalid_server_address_is_rejected(text: str) -> None:
     with pytest.raises(bootstrap.JoinError, match="HOST:PORT"):
         bootstrap.parse_server(text)
 
 
-def test_cluster_info_comes_back_as_it_was_told() -> None:
+def test_cluster_info_round_trips() -> None:
     assert cluster_info.read(cluster_info.config_map(INFO)) == INFO
     with pytest.raises(cluster_info.InfoError):
         cluster_info.read({"data": {"kubeconfig": "{}"}})
@@ -213,7 +213,7 @@ def test_a_token_that_is_not_known_is_refused(server: Server) -> None:
     assert not server.asked
 
 
-def test_a_name_is_not_taken_from_a_living_node_but_from_itself(server: Server) -> None:
+def test_ready_nodes_name_can_be_reused_only_by_the_same_machine(server: Server) -> None:
     status = {"conditions": [{"type": "Ready", "status": "True"}], "addresses": [{"address": "192.0.2.8"}]}
     server.node = {"metadata": {"name": "node-a"}, "status": status}
     with pytest.raises(bootstrap.JoinError, match=r"'node-a' that is Ready, at 192\.0\.2\.8"):
@@ -225,7 +225,7 @@ def test_a_name_is_not_taken_from_a_living_node_but_from_itself(server: Server) 
     assert join(server).certificate
 
 
-def test_another_authority_in_cluster_info_is_refused(server: Server) -> None:
+def test_different_ca_in_cluster_info_is_rejected(server: Server) -> None:
     other = pki.Authority.create("test", real_host()).certificate.decode()
     server.info = ClusterInfo(other, *[getattr(INFO, name) for name in list(INFO.__dataclass_fields__)[1:]])
     with pytest.raises(bootstrap.JoinError, match="another authority"):
@@ -233,7 +233,7 @@ def test_another_authority_in_cluster_info_is_refused(server: Server) -> None:
     assert not server.asked
 
 
-def test_a_denied_certificate_is_said(server: Server) -> None:
+def test_denied_csr_is_reported(server: Server) -> None:
     server.condition = {"type": "Denied", "status": "True", "message": "not today"}
     with pytest.raises(bootstrap.JoinError, match="not today"):
         join(server)

@@ -31,7 +31,7 @@ async def begin() -> tuple[MemoryApi, Client, Host]:
 
 
 @scene(virtual_time)
-async def test_only_its_key_opens_it() -> None:
+async def test_bundle_is_decrypted_only_by_the_tokens_key() -> None:
     api, client, host = await begin()
     made = await server_tokens.create(client, host, BUNDLE, ttl_s=60.0)
     (secret,) = api.all("secrets")
@@ -43,7 +43,7 @@ async def test_only_its_key_opens_it() -> None:
 
 
 @scene(virtual_time)
-async def test_it_may_read_its_own_secret_and_makes_no_nodes() -> None:
+async def test_server_token_reads_only_its_secret_and_cannot_join_nodes() -> None:
     api, client, host = await begin()
     token_id = (await server_tokens.create(client, host, BUNDLE, ttl_s=60.0)).token.token_id
     (secret,), (role,), (binding,) = map(api.all, ("secrets", "roles", "rolebindings"))
@@ -56,7 +56,7 @@ async def test_it_may_read_its_own_secret_and_makes_no_nodes() -> None:
 
 
 @scene(virtual_time)
-async def test_those_that_ended_go_when_another_is_made() -> None:
+async def test_expired_tokens_are_deleted_when_another_is_created() -> None:
     _, client, host = await begin()
     for ttl_s in (60.0, 0.0):
         await server_tokens.create(client, host, BUNDLE, ttl_s=ttl_s, description=f"{ttl_s:g}")
@@ -68,7 +68,7 @@ async def test_those_that_ended_go_when_another_is_made() -> None:
 
 
 @scene(virtual_time)
-async def test_what_no_secret_holds_is_named() -> None:
+async def test_file_too_large_for_a_secret_is_named() -> None:
     api, client, host = await begin()
     large = Bundle("unit", {**BUNDLE.files, "files/large": RealRng().token(1 << 20)})
     with pytest.raises(TokenError, match="files/large"):
@@ -76,7 +76,7 @@ async def test_what_no_secret_holds_is_named() -> None:
     assert not api.all("secrets")
 
 
-def test_neither_kind_is_taken_for_the_other() -> None:
+def test_node_and_server_tokens_are_not_interchangeable() -> None:
     with pytest.raises(TokenError, match="token create --server"):
         server_tokens.parse(FOR_NODES)
     with pytest.raises(TokenError, match="one for a control plane"):

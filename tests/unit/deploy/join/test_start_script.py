@@ -62,7 +62,7 @@ def test_without_systemd_a_later_boot_starts_the_node(machine: Machine) -> None:
     assert machine.boot().stdout == "argosy|start|--name|argosy\n"
 
 
-def test_a_control_plane_that_is_away_is_waited_for_but_not_for_ever(machine: Machine) -> None:
+def test_join_is_retried_a_bounded_number_of_times(machine: Machine) -> None:
     machine.program("bin/argosy", then="exit 1")
     done = machine.boot()
     assert (done.returncode, done.stdout.splitlines().count(JOINED)) == (1, start_script.TRIES)

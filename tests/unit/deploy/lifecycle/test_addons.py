@@ -19,12 +19,12 @@ from argosy.deploy.spec.cluster import ClusterConfig
     ],
     ids=["api-only", "joined", "server"],
 )
-def test_clusters_that_cannot_have_it_are_told_so(config: ClusterConfig, complaint: str) -> None:
+def test_addon_is_rejected_on_unsupported_clusters(config: ClusterConfig, complaint: str) -> None:
     with pytest.raises(AddonError, match=f"add-on ingress: cluster 'demo' .*{complaint}"):
         lifecycle.check(addon_list.INGRESS, config)
 
 
-def test_what_others_wrote_is_not_removed() -> None:
+def test_objects_written_by_others_are_not_removed() -> None:
     def written(*entries: tuple[str, str]) -> bool:
         fields = [{"manager": manager, "fieldsV1": {"f:metadata": {}, field: {}}} for manager, field in entries]
         return addon_objects.is_own({"metadata": {"managedFields": fields}})

@@ -29,7 +29,7 @@ def shape(tree: Path) -> dict[str, tuple[int, float]]:
     return {name: (item.st_mode, 0 if stat.S_ISLNK(item.st_mode) else item.st_mtime) for name, item in found.items()}
 
 
-def test_a_tree_comes_out_as_it_went_in(tmp_path: Path) -> None:
+def test_directory_tree_round_trips(tmp_path: Path) -> None:
     tree = tmp_path / "tree"
     (tree / "folder/empty").mkdir(parents=True)
     (tree / "folder").chmod(0o1777)
@@ -103,7 +103,7 @@ def about(number: int = archive.FORMAT) -> tuple[tarfile.TarInfo, bytes]:
         (packed(member(archive.ABOUT, b"{}"), member(archive.END)), "is damaged"),
     ],
 )
-def test_what_is_no_whole_backup_is_refused(tmp_path: Path, data: bytes, said: str) -> None:
+def test_incomplete_or_invalid_backup_is_rejected(tmp_path: Path, data: bytes, said: str) -> None:
     (tmp_path / "b").write_bytes(data)
     with pytest.raises(BackupError, match=said):
         Reader(str(tmp_path / "b"))
@@ -131,7 +131,7 @@ def test_nothing_is_written_outside_of_the_folder(
     assert not (tmp_path / "out").exists()
 
 
-def test_published_ports_that_are_in_use_move_on() -> None:
+def test_restore_reassigns_published_ports_that_are_in_use() -> None:
     port = free_ports(1)[0]
     wanted = (port_mapping.parse(f"{port}:80"), port_mapping.parse(f"{port + 1}:81"))
     with socket.create_server(("127.0.0.1", port)):
@@ -146,7 +146,7 @@ def layouts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str], 
     return Layout
 
 
-def test_files_that_flags_name_go_along(tmp_path: Path, layouts: Callable[[str], Layout]) -> None:
+def test_files_named_by_flags_are_backed_up(tmp_path: Path, layouts: Callable[[str], Layout]) -> None:
     """Without the keys of an EncryptionConfiguration nobody could read the Secrets."""
     one, two = layouts("one"), layouts("two")
     keys = tmp_path / "keys.yaml"

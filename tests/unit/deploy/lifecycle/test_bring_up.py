@@ -46,7 +46,7 @@ def test_the_service_has_upstreams_ports_wherever_the_server_listens() -> None:
 
 
 @pytest.mark.parametrize("number", range(3), ids=["service", "endpoints", "slice"])
-def test_what_an_earlier_release_made_gets_the_port(number: int) -> None:
+def test_dns_objects_from_an_earlier_release_gain_the_missing_port(number: int) -> None:
     obj = wanted()[number]
     found = earlier(obj)
     assert correct(found, obj) and found == obj
@@ -61,7 +61,7 @@ def test_a_restored_cluster_has_its_own_address(number: int) -> None:
 
 
 @pytest.mark.parametrize("number", range(3), ids=["service", "endpoints", "slice"])
-def test_what_others_made_of_it_stays(number: int) -> None:
+def test_dns_objects_modified_by_others_are_left_alone(number: int) -> None:
     obj = wanted()[number]
     foreign = earlier(obj)
     foreign["metadata"]["labels"] = {"k8s-app": "kube-dns", "kubernetes.io/name": "CoreDNS"}

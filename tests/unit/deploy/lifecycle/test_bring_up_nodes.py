@@ -27,7 +27,7 @@ def node(name: str, *, ready: str = "True", taint: str = "", boot: str = "now") 
 @pytest.mark.parametrize(
     "late", [node("b", ready="False"), node("b", taint=taints.NOT_READY), node("b", boot="over")]
 )
-def test_it_ends_with_the_change_that_makes_the_last_one_usable(late: JsonObject) -> None:
+def test_wait_ends_as_soon_as_the_last_node_is_usable(late: JsonObject) -> None:
     async def main() -> None:
         loop = asyncio.get_running_loop()
         api = MemoryApi(virtual.virtual_host(loop, 1))

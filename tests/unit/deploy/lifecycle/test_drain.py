@@ -69,7 +69,7 @@ def run(body: Callable[[Cluster], Awaitable[None]]) -> None:
 
 
 @scene(run)
-async def test_pods_move_as_their_budget_allows_and_daemons_stay(cluster: Cluster) -> None:
+async def test_drain_respects_pdbs_and_keeps_daemon_pods(cluster: Cluster) -> None:
     await cluster.create(BUDGETS, budget(minAvailable=2))
     await cluster.settle()
     draining = cluster.start(drain(cluster.client, "a", TIMEOUT_S))
@@ -88,7 +88,7 @@ async def test_pods_move_as_their_budget_allows_and_daemons_stay(cluster: Cluste
 
 @pytest.mark.parametrize("before", [False, True])
 @scene(run)
-async def test_a_node_that_cannot_be_drained_is_as_it_was(cluster: Cluster, *, before: bool) -> None:
+async def test_failed_drain_restores_the_nodes_cordon_state(cluster: Cluster, *, before: bool) -> None:
     await cluster.create(BUDGETS, budget(maxUnavailable=0))
     await cluster.patch("nodes", "a", {"spec": {"unschedulable": before}})
     await cluster.settle()
@@ -100,7 +100,7 @@ async def test_a_node_that_cannot_be_drained_is_as_it_was(cluster: Cluster, *, b
 
 
 @scene(run)
-async def test_nobody_waits_for_pods_of_a_node_that_is_not_there(cluster: Cluster) -> None:
+async def test_drain_does_not_wait_for_pods_of_an_absent_node(cluster: Cluster) -> None:
     await drain(cluster.client, "unknown", TIMEOUT_S)
     await cluster.create(BUDGETS, budget(maxUnavailable=0))
     await cluster.settle()
@@ -114,7 +114,7 @@ async def test_nobody_waits_for_pods_of_a_node_that_is_not_there(cluster: Cluste
 
 
 @scene(run)
-async def test_addresses_of_load_balancers_leave_first(cluster: Cluster) -> None:
+async def test_drain_waits_for_load_balancer_addresses_to_move(cluster: Cluster) -> None:
     about = {"name": lb.lease_name("a"), "namespace": lb.LEASE_NAMESPACE}
     annotations = {lb.HELD_ANNOTATION: "10.77.200.1"}
     kind = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease"}

@@ -34,7 +34,7 @@ def broken(layout: Layout) -> Layout:
     return layout
 
 
-def test_a_broken_cluster(
+def test_export_of_a_broken_cluster_lists_what_is_missing(
     broken: Layout, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("SUDO_UID", "1234")
@@ -57,7 +57,7 @@ def test_a_broken_cluster(
         logs(str(folder), broken.name)
 
 
-def test_the_configuration_without_passwords(layout: Layout) -> None:
+def test_exported_configuration_has_no_passwords(layout: Layout) -> None:
     config = ClusterConfig(
         layout.name,
         etcd_servers=("https://me:word@host:2379",),

@@ -43,14 +43,14 @@ def have_ended(*pids: int) -> bool:
     return wait_until(lambda: not any(map(children.start_ticks, pids)), 30.0)
 
 
-def test_it_loads_ahead_and_ends_where_it_is_not_needed(noted: Path) -> None:
+def test_preloaded_supervisor_exits_when_not_needed(noted: Path) -> None:
     with HeadStart(["notes"]) as begun:
         zygote = zygote_of(noted)
         assert children.parent(zygote) == begun.process.pid
     assert have_ended(zygote, begun.process.pid)
 
 
-def test_it_ends_with_a_command_that_dies(noted: Path) -> None:
+def test_preloaded_supervisor_exits_when_the_command_dies(noted: Path) -> None:
     with subprocess.Popen([sys.executable, "-c", DIES], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as command:
         assert command.stdout is not None
         pids = int(command.stdout.readline()), zygote_of(noted)

@@ -15,7 +15,7 @@ from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 
 
-def test_a_port_is_its_clusters_though_nothing_listens_yet(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_port_reserved_by_another_cluster_is_not_reused(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
     other = Layout(layout.name + "-b")
     monkeypatch.setattr(cluster, "clusters", lambda: [layout.name, other.name])
     monkeypatch.setattr(preflight, "port_is_free", lambda port: True)
@@ -28,7 +28,7 @@ def test_a_port_is_its_clusters_though_nothing_listens_yet(layout: Layout, monke
         launch.reserve_port(ClusterConfig(other.name), other, 27443, 27443)
 
 
-def test_a_supervisor_that_is_too_busy_to_answer_runs(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_busy_supervisor_counts_as_running(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(launch, "PING_S", 0.01)
     os.makedirs(layout.run, exist_ok=True)
     with socket.socket(socket.AF_UNIX) as busy:

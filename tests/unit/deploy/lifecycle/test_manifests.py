@@ -17,7 +17,7 @@ DEFINITION = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinitio
 NAMESPACE = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n"
 
 
-def test_what_others_need_goes_first(tmp_path: Path) -> None:
+def test_namespaces_and_crds_are_applied_first(tmp_path: Path) -> None:
     (tmp_path / "b").mkdir()
     (tmp_path / "a.yaml").write_text(f"{WIDGET}---\n{DEFINITION}---\n")
     (tmp_path / "b" / "c.yml").write_text(NAMESPACE)
@@ -41,7 +41,7 @@ def test_what_others_need_goes_first(tmp_path: Path) -> None:
         ("{", "a.yaml line 1: invalid YAML"),
     ],
 )
-def test_what_is_no_object_is_named(tmp_path: Path, text: str, complaint: str) -> None:
+def test_invalid_manifest_is_rejected(tmp_path: Path, text: str, complaint: str) -> None:
     (tmp_path / "a.yaml").write_text(text)
     with pytest.raises((ManifestError, ValueError), match=complaint):
         manifests.read([str(tmp_path)])

@@ -40,7 +40,7 @@ def test_a_cluster_that_does_not_run_is_not_recorded(layout: Layout) -> None:
     assert not recording.stop(layout) and not os.path.exists(f"{layout.state}/file")
 
 
-def test_a_crash_of_a_node_and_all_that_nobody_here_knows(layout: Layout, config: ClusterConfig) -> None:
+def test_node_crash_and_unrecordable_sources_are_recorded(layout: Layout, config: ClusterConfig) -> None:
     node = SimpleNamespace(name="node-1", pid=1 << 23, exit="")
     configs = [config]
 

@@ -15,7 +15,7 @@ from argosy.deploy.spec.cluster import Mount
     ("target", "kept"),
     [("/data", []), (f"{CERTS}/a/hosts.toml", ["a"]), (f"{CERTS}/", ["a", "b"]), ("/etc/containerd", ["a", "b"])],
 )
-def test_mounted_files_are_the_users_own(tmp_path: Path, target: str, kept: list[str]) -> None:
+def test_mounted_registry_files_are_not_removed(tmp_path: Path, target: str, kept: list[str]) -> None:
     folder = Path(f"{tmp_path}{CERTS}")
     for name in "ab":
         (folder / name).mkdir(parents=True)

@@ -13,7 +13,7 @@ from argosy.wire import pki
 from tests.unit.control_plane.scheduler.world import HEAD
 
 
-def test_the_cluster_keeps_it_with_the_certificates_that_it_names(layout, config, tmp_path, capsys):
+def test_scheduler_config_is_stored_with_its_certificates(layout, config, tmp_path, capsys):
     given, ca = tmp_path / "s.yaml", tmp_path / "ca.crt"
     ca.write_bytes(pki.Authority.create("ca", real_host()).certificate)
     given.write_text(f"{HEAD}extenders: [{{urlPrefix: 'https://localhost', tlsConfig: {{caFile: {ca}}}}}]")

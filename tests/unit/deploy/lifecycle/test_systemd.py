@@ -44,7 +44,7 @@ def test_systemd_understands_the_unit(tmp_path: Path) -> None:
     assert (checked.returncode, checked.stderr) == (0, "")
 
 
-def test_a_unit_comes_and_goes(asked: Path) -> None:
+def test_unit_is_installed_and_removed(asked: Path) -> None:
     path = Path(systemd.install(LAYOUT, "/root/.kube/config"))
     assert path.read_text() == systemd.unit_text(LAYOUT, "/root/.kube/config")
     assert systemd.remove(LAYOUT)
@@ -57,7 +57,7 @@ def test_a_unit_comes_and_goes(asked: Path) -> None:
     ]  # fmt: skip
 
 
-def test_what_systemd_refuses_is_told(asked: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_systemd_failures_are_reported(asked: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("REFUSED", "enable")
     with pytest.raises(SystemdError, match=r"systemctl enable argosy-unit-test.*: no"):
         systemd.install(LAYOUT, "/root/.kube/config")

@@ -13,7 +13,7 @@ from argosy.deploy.linux import cgroup_moves, cgroups
 pytestmark = pytest.mark.root
 
 
-def test_a_tree_is_pulled_in_but_for_the_excepted_group() -> None:
+def test_process_tree_is_moved_except_for_the_excluded_cgroup() -> None:
     top = f"argosy-test-moves-{os.getpid()}"
     script = "sleep 60 & echo $!; sleep 60 & echo $!; wait"
     with subprocess.Popen(["sh", "-c", script], stdout=subprocess.PIPE) as shell:

@@ -22,7 +22,7 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_a_node_waits_for_its_boot_beside_no_group_with_controllers(
+def test_node_moves_to_an_init_cgroup_after_creating_its_namespace(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its own group is the root of its namespace all the same."""
@@ -39,7 +39,7 @@ def test_a_node_waits_for_its_boot_beside_no_group_with_controllers(
     assert namespaces == ["0"] and (group / "init/cgroup.procs").read_text() == "0"
 
 
-def test_a_node_that_starts_again_finds_nothing_of_its_former_groups(root: Path) -> None:
+def test_restarted_node_has_no_leftover_cgroups(root: Path) -> None:
     """They hand controllers down, and such a group takes no process."""
     (root / "argosy/mine/node-1/kubepods/burstable/podu").mkdir(parents=True)
     (root / "argosy/mine/node-1/init").mkdir()
@@ -47,7 +47,7 @@ def test_a_node_that_starts_again_finds_nothing_of_its_former_groups(root: Path)
     assert list((root / "argosy/mine").iterdir()) == []
 
 
-def test_what_cannot_be_ended_is_said(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cgroup_that_cannot_be_emptied_is_reported(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cgroups, "EMPTY_TIMEOUT_S", 0.01)
     group = root / "argosy/mine/node-1"
     group.mkdir(parents=True)
@@ -77,7 +77,7 @@ def controllers_of_a_container(root: Path) -> None:
         (root / "argosy" / name).write_text("")
 
 
-def test_a_containers_own_processes_make_room_for_nodes(root: Path) -> None:
+def test_container_processes_are_moved_to_an_init_cgroup(root: Path) -> None:
     controllers_of_a_container(root)
     (root / "cgroup.type").write_text("domain\n")
     (root / "init").mkdir()
@@ -94,7 +94,7 @@ def test_a_machines_own_processes_stay_where_they_are(root: Path) -> None:
 
 
 @pytest.mark.skipif(not os.access("/sys/fs/cgroup/freezer", os.W_OK), reason="needs version 1's freezer, and root")
-def test_what_is_frozen_is_killed_all_the_same() -> None:
+def test_frozen_processes_are_killed() -> None:
     group = f"argosy-test-{os.getpid()}"
     pod = Path("/sys/fs/cgroup/freezer", group, "pod")
     pod.mkdir(parents=True)

@@ -32,7 +32,7 @@ def test_one_holder_at_a_time(tmp_path: Path) -> None:
     assert not list(tmp_path.iterdir())
 
 
-def test_who_does_not_wait_is_told(tmp_path: Path) -> None:
+def test_non_blocking_acquire_of_a_held_lock_raises(tmp_path: Path) -> None:
     path = str(tmp_path / "lock")
     with locks.hold(path), pytest.raises(BlockingIOError), locks.hold(path, wait=False):
         raise AssertionError("held twice")
@@ -40,7 +40,7 @@ def test_who_does_not_wait_is_told(tmp_path: Path) -> None:
         pass
 
 
-def test_one_that_is_there_is_held_by_whoever_made_it(tmp_path: Path) -> None:
+def test_presence_lock_is_held_while_its_file_exists(tmp_path: Path) -> None:
     path = tmp_path / "config.lock"
     with locks.hold_by_presence(str(path), 0.0):
         with pytest.raises(TimeoutError), locks.hold_by_presence(str(path), 0.05):
@@ -53,7 +53,7 @@ def test_one_that_is_there_is_held_by_whoever_made_it(tmp_path: Path) -> None:
     assert path.exists()
 
 
-def test_one_whose_holder_was_killed_is_no_hindrance(tmp_path: Path) -> None:
+def test_stale_presence_lock_is_taken_over(tmp_path: Path) -> None:
     path = tmp_path / "config.lock"
     pid = os.fork()
     if pid == 0:

@@ -53,7 +53,9 @@ def test_a_slow_step_is_waited_for() -> None:
         assert asyncio.run(bring_up.until(attempt, "not done", 0.0)) == "done"
 
 
-def test_a_running_supervisor_learns_it_from_the_request(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_running_supervisor_gets_the_wait_limit_from_the_request(
+    layout: Layout, monkeypatch: pytest.MonkeyPatch
+) -> None:
     learnt: list[float] = []
 
     async def ping(_: dict[str, Any]) -> control_socket.Answer:

@@ -29,7 +29,7 @@ def apt(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_what_packages_bring_does_not_start(apt: Path) -> None:
+def test_installed_packages_do_not_start_their_services(apt: Path) -> None:
     installation.install(["crun", "nginx-light"])
     assert (apt / "calls").read_text().splitlines() == [
         "apt-get update -q",
@@ -42,7 +42,7 @@ def test_what_packages_bring_does_not_start(apt: Path) -> None:
     assert not (apt / "policy-rc.d").exists()
 
 
-def test_a_policy_that_is_there_stays(apt: Path) -> None:
+def test_existing_policy_rc_d_is_preserved(apt: Path) -> None:
     policy = apt / "policy-rc.d"
     policy.write_text("#!/bin/sh\nexit 104\n")
     installation.install(["nginx-light"])
@@ -50,7 +50,7 @@ def test_a_policy_that_is_there_stays(apt: Path) -> None:
     assert not stat.S_IMODE(policy.stat().st_mode) & 0o111
 
 
-def test_no_package_is_pushed_out(apt: Path) -> None:
+def test_installation_that_would_remove_a_package_is_refused(apt: Path) -> None:
     (apt / "simulated").write_text("Remv busybox [1.35]\nRemv containerd.io [1.7]\nInst containerd (1.6)\n")
     with pytest.raises(installation.InstallationError, match=r"^containerd\.io would have to be removed"):
         installation.install(["containerd"])

@@ -40,7 +40,7 @@ def test_every_distribution_has_a_name_for_all_that_clusters_need() -> None:
         assert all(packages.names([item], family) for item in wanted)
 
 
-def test_a_program_counts_whoever_brought_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_program_on_the_path_counts_as_installed(monkeypatch: pytest.MonkeyPatch) -> None:
     there = {"runc", "containerd", "ctr", "ip", "nft", "conntrack", "nsenter", "slirp4netns"}
     monkeypatch.setattr(packages.programs, "find", lambda name: name if name in there else None)
     monkeypatch.setattr(packages, "CNI_BIN", ())

@@ -23,7 +23,7 @@ def test_a_full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
         preflight.check_server()
 
 
-def test_an_overlay_cannot_hold_another(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_state_directory_on_overlayfs_is_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     mounts = tmp_path / "mountinfo"
     mounts.write_text(
         "21 1 0:30 / / rw - overlay overlay rw\n22 21 0:31 / /var/lib/argo rw - ext4 /dev/a rw\n"

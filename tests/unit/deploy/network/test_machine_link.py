@@ -70,7 +70,7 @@ def seen(server: socket.socket) -> list[str]:
     return found
 
 
-def test_the_machine_gets_in_and_nobody_else_by_it(layout: Layout, machine: str) -> None:
+def test_host_reaches_the_lan_but_its_neighbours_do_not(layout: Layout, machine: str) -> None:
     node = layout.namespace_path("node-1")
     with netns.listening(node, node_ip(1), PORT) as server:
         found = seen(server)
@@ -80,7 +80,7 @@ def test_the_machine_gets_in_and_nobody_else_by_it(layout: Layout, machine: str)
         assert not netns.accepts(neighbour, node_ip(1), PORT), "masqueraded, it has another address of the machine"
 
 
-def test_nodes_reach_nothing_of_the_machine_by_it(layout: Layout, machine: str) -> None:
+def test_nodes_cannot_reach_the_host_over_the_link(layout: Layout, machine: str) -> None:
     with netns.listening(machine, "", PORT) as server:
         seen(server)
         assert netns.accepts(machine, MACHINE_IP, PORT), "it does listen there"
@@ -89,7 +89,7 @@ def test_nodes_reach_nothing_of_the_machine_by_it(layout: Layout, machine: str) 
         assert netns.accepts(layout.namespace_path("cp-9"), OUTSIDE_IP, PORT)
 
 
-def test_a_range_that_is_in_use_stays_as_it_is(layout: Layout, machine: str) -> None:
+def test_cidr_already_routed_on_the_host_is_not_taken_over(layout: Layout, machine: str) -> None:
     other = Layout(f"{layout.name}-b")
     with pytest.raises(ranges.TakenError, match=f"{LAN_CIDR} is in use on this machine: it has a route for .* by"):
         netns.inside(machine, lambda: machine_link.make(other, LAN_CIDR, BRIDGE))
@@ -99,7 +99,7 @@ def test_a_range_that_is_in_use_stays_as_it_is(layout: Layout, machine: str) -> 
     )
 
 
-def test_in_ipv6_too_only_the_machine_gets_in_and_nobody_out(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ipv6_link_admits_only_the_host_and_only_inbound(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
     """Even where the machine forwards for a neighbour under the very address that it has on the cable."""
     monkeypatch.setattr(machine_link, "make", lambda *_, **__: None)
     Lan(layout, pods=["fd00:1::/56"]).ensure([NetworkMember("node-1", node_ip(1), is_node=True)])

@@ -13,7 +13,7 @@ MACHINE_IP, ROUTER_IP = "172.31.9.1", "172.31.9.2"
 NO_SERVICE, NO_POD, WORLD = "10.96.0.99", "10.244.7.7", "203.0.113.7"
 
 
-def test_addresses_of_pods_and_services_end_on_the_machine_before_any_rule_of_a_proxy(layout: Layout) -> None:
+def test_pod_and_service_traffic_never_leaves_by_the_default_route(layout: Layout) -> None:
     machine, router, pod = (layout.namespace(name) for name in ("cp-7", "cp-8", "cp-9"))
     at_machine, at_router, at_pod = (layout.namespace_path(name) for name in ("cp-7", "cp-8", "cp-9"))
     netns.batch([f"netns add {name}" for name in (machine, router, pod)])

@@ -45,12 +45,12 @@ def test_nodes_look_names_up_as_their_machine_does(around: machine_network.Surro
     assert of_node(own, on_lan(Layout("l"), own, around)).searches == ("mine.example",)
 
 
-def test_without_a_way_out_no_domain_of_the_machine_is_tried(around: machine_network.Surroundings) -> None:
+def test_host_search_domains_are_not_used_without_an_uplink(around: machine_network.Surroundings) -> None:
     config = ClusterConfig("l", nodes=(NODE,), uplink=False)
     assert of_node(config, on_lan(Layout("l"), config, around)) == Dns(("127.0.0.1",))
 
 
-def test_a_machine_without_resolvers_has_its_domains_all_the_same(
+def test_search_domains_are_read_without_reachable_nameservers(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "stub").write_text(STUB)

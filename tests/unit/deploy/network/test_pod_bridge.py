@@ -47,7 +47,7 @@ def test_the_rules_of_a_node_hold_between_its_pods(layout: Layout, br_netfilter:
     assert wait_until(lambda: answers(layout, "cp-8", "10.244.1.1"), 10.0)
 
 
-def test_a_kernel_that_has_neither_is_refused_by_name(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_kernel_without_bridge_filtering_is_rejected(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
     Lan(layout).ensure([NetworkMember("node-1", node_ip(1), is_node=True)])
     path = layout.namespace_path("node-1")
     preflight.check(uplink=False)
@@ -64,7 +64,7 @@ def test_a_kernel_that_has_neither_is_refused_by_name(layout: Layout, monkeypatc
 
 
 @pytest.mark.parametrize("br_netfilter", ["0", "1"])
-def test_pods_find_each_other_in_ipv6_and_no_address_goes_round_the_rules(layout: Layout, br_netfilter: str) -> None:
+def test_ipv6_pods_connect_and_link_local_cannot_bypass_rules(layout: Layout, br_netfilter: str) -> None:
     Lan(layout, pods=["fd00:1::/56"], services=["fd00:2::/112"]).ensure(
         [NetworkMember("node-1", node_ip(1), is_node=True)]
     )

@@ -25,6 +25,6 @@ def test_each_cluster_gets_the_first_free_range(machine: Machine) -> None:
     assert ranges.choose(new) == "10.77.0.0/16", "it starts all the same"
 
 
-def test_an_address_of_the_first_range_is_on_the_lan(machine: Machine) -> None:
+def test_registry_address_in_the_default_cidr_keeps_that_cidr(machine: Machine) -> None:
     machine.clusters["first"] = ClusterConfig("first")
     assert ranges.choose(ClusterConfig("new", registries=("a=http://10.77.0.1:5000",))) == "10.77.0.0/16"

@@ -95,7 +95,7 @@ async def test_a_pull_is_passed_on_without_the_key(*, target: str, passed: str, 
     ],
 )
 @scene(real_time, within_s=30)
-async def test_anything_else_reaches_nobody(*, line: str, headers: str) -> None:
+async def test_other_requests_get_403_and_are_not_forwarded(*, line: str, headers: str) -> None:
     async with running() as setup:
         assert (await setup.ask(line, headers)).startswith(b"HTTP/1.1 403 ")
         assert setup.heard == []
@@ -123,7 +123,7 @@ async def test_a_registry_with_tls(*, tmp_path: Path) -> None:
 
 
 @scene(real_time, within_s=30)
-async def test_a_silent_registry_is_left_when_the_client_leaves() -> None:
+async def test_client_disconnect_closes_the_connection_to_a_silent_registry() -> None:
     async with running(b"") as setup, asyncio.timeout(20):
         _, writer = await setup.send("GET /localhost:{port}" + MANIFEST)
         while not setup.heard:

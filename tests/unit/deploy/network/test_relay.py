@@ -18,7 +18,7 @@ from tests.scene import real_time, scene
 
 
 @scene(real_time, within_s=30)
-async def test_bytes_pass_both_ways_and_the_ends_end_together() -> None:
+async def test_relay_forwards_both_ways_and_propagates_close() -> None:
     async def upper(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         while data := await reader.read(65536):
             writer.write(data.upper())
@@ -45,7 +45,7 @@ async def test_bytes_pass_both_ways_and_the_ends_end_together() -> None:
 
 
 @scene(real_time, within_s=30)
-async def test_a_connection_to_itself_is_none() -> None:
+async def test_tcp_self_connection_is_detected() -> None:
     (port,) = free_ports(1)
     loop = asyncio.get_running_loop()
     own, _ = await loop.create_connection(asyncio.Protocol, "127.0.0.1", port, local_addr=("127.0.0.1", port))
@@ -54,7 +54,7 @@ async def test_a_connection_to_itself_is_none() -> None:
 
 
 @scene(real_time, within_s=30)
-async def test_what_comes_before_the_target_answers_is_not_lost() -> None:
+async def test_data_sent_before_the_target_connects_is_not_lost() -> None:
     """Sent by a client at once, read by a transport that had been told to pause."""
 
     class Wire(asyncio.Transport):
@@ -118,7 +118,7 @@ async def carrying(target: str, kind: socket.SocketKind = socket.SOCK_STREAM) ->
 
 
 @scene(real_time, within_s=30)
-async def test_who_has_said_all_still_gets_its_answer() -> None:
+async def test_half_closed_client_still_gets_its_response() -> None:
     async with (
         await asyncio.start_server(upper, "127.0.0.1", 0) as server,
         carrying(f"127.0.0.1:{server.sockets[0].getsockname()[1]}") as address,
@@ -145,7 +145,7 @@ async def test_the_first_host_that_answers_is_taken() -> None:
 
 
 @scene(real_time, within_s=30)
-async def test_tls_has_a_port_of_its_own_behind_the_same_one() -> None:
+async def test_tls_and_plain_connections_go_to_different_target_ports() -> None:
     def telling(name: bytes) -> Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]:
         async def tell(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             writer.write(name + await reader.readexactly(2))
@@ -184,7 +184,7 @@ class Datagrams(asyncio.DatagramProtocol):
 
 
 @scene(real_time, within_s=30)
-async def test_datagrams_find_back_to_whom_they_answer() -> None:
+async def test_udp_replies_return_to_the_right_client() -> None:
     loop = asyncio.get_running_loop()
     server, _ = await loop.create_datagram_endpoint(lambda: Datagrams(answers=True), ("127.0.0.1", 0))
     port = server.get_extra_info("sockname")[1]
@@ -206,7 +206,7 @@ async def test_datagrams_find_back_to_whom_they_answer() -> None:
     server.close()
 
 
-def test_nodes_are_those_that_run(layout: Layout) -> None:
+def test_node_targets_resolve_to_running_nodes(layout: Layout) -> None:
     nodes = tuple(NodeConfig(f"node-{number}", number, 1.0, 1 << 30) for number in (1, 2, 3))
     config = ClusterConfig(layout.name, nodes=nodes, lan="10.78.0.0/16")
     cluster.save(config, layout)

@@ -86,7 +86,7 @@ def test_a_node_gets_no_route_to_what_is_not_a_pods_address() -> None:
 
 
 @scene(real_time)
-async def test_a_pod_that_goes_late_leaves_its_address_to_the_next() -> None:
+async def test_late_pod_deletion_keeps_the_route_of_a_reused_ip() -> None:
     table = Table()
     routes = RouteTable(cast(Network, table), lambda obj: routes_to_pod(obj, ClusterConfig("demo")))
     await routes.apply({"old": pod("192.168.0.7", 1)})

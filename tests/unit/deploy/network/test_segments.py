@@ -10,7 +10,7 @@ from argosy.deploy.spec.topology import NetworkMember
 PODS = {"IPv4": "10.244.{}.1", "IPv6": "fd00:10:244:{}::1"}
 
 
-def test_nodes_go_into_the_segments_in_turn() -> None:
+def test_nodes_are_assigned_to_subnets_round_robin() -> None:
     assert [node_ip(number, segments=3) for number in (1, 2, 3, 4)] == [
         *("10.77.3.1", "10.77.8.2", "10.77.9.3", "10.77.3.4")
     ]
@@ -18,7 +18,7 @@ def test_nodes_go_into_the_segments_in_turn() -> None:
 
 @pytest.mark.root
 @pytest.mark.parametrize("family", ["IPv4", "IPv6"])
-def test_the_router_leads_only_the_control_plane_to_pods(layout: Layout, family: str) -> None:
+def test_router_forwards_only_control_plane_traffic_to_pods(layout: Layout, family: str) -> None:
     nodes = {number: NetworkMember(f"node-{number}", node_ip(number, segments=2), True) for number in (1, 2, 3, 4)}
     lan = Lan(layout, pods=("10.244.0.0/16", "fd00:10:244::/56"), is_segmented=True, pod_bridges=False)
     lan.ensure([NetworkMember("cp-1", control_ip(1)), *nodes.values()])

@@ -80,7 +80,7 @@ def test_files_that_the_last_boot_wrote_do_not_stay(folder: Path) -> None:
     assert boot(folder, "print(os.path.exists(root + '/etc/argosy/old'))").strip() == "False"
 
 
-def test_a_machine_is_left_without_the_folders_that_it_lacked(
+def test_mount_points_created_on_the_host_are_removed_with_the_last_node(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Not while another node has its own mounted there, which then sees to them."""
@@ -100,7 +100,7 @@ def test_a_machine_is_left_without_the_folders_that_it_lacked(
     assert os.listdir(tmp_path / "lib") == [] and os.listdir(tmp_path / "log") == ["used"]
 
 
-def test_what_pods_wrote_below_a_joined_nodes_own_var_stays_in_sight(tmp_path: Path) -> None:
+def test_pod_data_under_a_joined_nodes_old_var_stays_visible(tmp_path: Path) -> None:
     """The first release kept all of it there; today only what is the node's alone."""
     for path in ("lib/kubelet", "lib/database", "log/pods", "data/deep", ".root/etc"):
         (tmp_path / path).mkdir(parents=True)
@@ -108,7 +108,7 @@ def test_what_pods_wrote_below_a_joined_nodes_own_var_stays_in_sight(tmp_path: P
     assert own_folders(str(tmp_path)) == ["data", "lib/database", "lib/kubelet", "log/pods"]
 
 
-def test_a_note_that_a_full_disk_cut_short_does_not_prevent_the_next_boot(tmp_path: Path) -> None:
+def test_truncated_checkpoint_does_not_prevent_the_next_boot(tmp_path: Path) -> None:
     note = tmp_path / "written.json"
     note.write_text('["/etc/hosts", "/etc/hostn')
     forget_files(str(tmp_path), str(note), ["/etc/hosts"])

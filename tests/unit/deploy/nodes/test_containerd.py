@@ -34,7 +34,7 @@ def test_patches_and_passwords_are_in_its_configuration(layout: Layout) -> None:
     assert "http://10.0.0.1/v2/cache" in found[f"{registry_hosts.CERTS}/b.example/hosts.toml"]
 
 
-def test_the_machines_proxy_is_for_what_is_outside(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_host_proxy_is_used_only_for_external_addresses(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"):
         monkeypatch.delenv(name, raising=False)
     config = ClusterConfig("unit")
@@ -48,7 +48,7 @@ def test_the_machines_proxy_is_for_what_is_outside(monkeypatch: pytest.MonkeyPat
     assert containerd.unreachable_proxies() == ["HTTP_PROXY"]
 
 
-def test_a_containerd_without_passwords_in_its_configuration_gets_headers(layout, monkeypatch) -> None:
+def test_newer_containerd_gets_registry_auth_as_headers(layout, monkeypatch) -> None:
     assert containerd.release() >= (1, 6)
     monkeypatch.setattr(containerd, "release", lambda: (2, 4))
     registry_hosts.save(layout, {"files": {}, "auth": {"a.example": {"auth": "bWU6cHc="}}})
@@ -58,7 +58,7 @@ def test_a_containerd_without_passwords_in_its_configuration_gets_headers(layout
     assert hosts["header"] == {"Authorization": "Basic bWU6cHc="}
 
 
-def test_a_containerd_from_elsewhere_has_its_own_shim(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_containerds_own_directory_is_first_on_its_path(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(containerd, "program", lambda: "/opt/new/bin/containerd")
     assert containerd.search_path().startswith("/opt/new/bin:/usr/local/sbin:")
     monkeypatch.setattr(containerd, "program", lambda: "/usr/bin/containerd")

@@ -16,7 +16,7 @@ def devices_of(file: Path) -> list[str]:
     return subprocess.check_output(["losetup", "--noheadings", "--output=NAME", "-j", file], text=True).split()
 
 
-def test_only_those_of_the_nodes_files_are_detached(tmp_path: Path) -> None:
+def test_only_the_nodes_own_loop_devices_are_detached(tmp_path: Path) -> None:
     own, other = files = [tmp_path / name / "data" / "volume" for name in ("own", "other")]
     try:
         for file in files:

@@ -88,7 +88,7 @@ def test_pod_routes_lead_through_the_lan(layout: Layout, lan: Lan) -> None:
         netns.tool(["nsenter", f"--net={path}", "--", "busybox", "ping", "-c", "1", "-W", "1", "10.244.7.1"])
 
 
-def test_what_is_half_there_is_made_anew(layout: Layout, lan: Lan) -> None:
+def test_partial_network_namespace_is_recreated(layout: Layout, lan: Lan) -> None:
     before = os.stat(layout.namespace_path("node-1")).st_ino
     lan.ensure([NetworkMember("node-1", node_ip(1), is_node=True)])
     assert os.stat(layout.namespace_path("node-1")).st_ino == before, "what is whole is kept"
@@ -98,7 +98,7 @@ def test_what_is_half_there_is_made_anew(layout: Layout, lan: Lan) -> None:
     netns.tool(["nsenter", f"--net={path}", "--", "busybox", "ping", "-c", "1", "-W", "2", node_ip(2)])
 
 
-def test_a_node_is_a_machine_of_its_own(layout: Layout, lan: Lan) -> None:
+def test_node_has_its_own_hostname_network_and_root(layout: Layout, lan: Lan) -> None:
     pid = boot(layout, 1)
     assert inside(pid, "hostname").strip() == "node-1"
     assert inside(pid, "cat", "/proc/1/comm").startswith("python")
@@ -109,7 +109,7 @@ def test_a_node_is_a_machine_of_its_own(layout: Layout, lan: Lan) -> None:
     assert not os.path.exists(f"/proc/{pid}/root{layout.pki}"), "nor the cluster's keys"
 
 
-def test_a_nodes_group_is_its_root_and_has_its_limits(layout: Layout, lan: Lan) -> None:
+def test_node_cgroup_is_its_root_and_has_its_limits(layout: Layout, lan: Lan) -> None:
     pid = boot(layout, 1)
     if cgroups.is_unified(cgroups.hierarchies()):
         assert inside(pid, "cat", "/sys/fs/cgroup/memory.max").strip() == str(512 << 20)
@@ -137,7 +137,7 @@ def join(group: str) -> None:
             Path(f"{item.path}/{group}{leaf}/cgroup.procs").write_text("0")
 
 
-def test_a_crash_takes_everything_but_the_disk(layout: Layout, lan: Lan) -> None:
+def test_node_crash_kills_all_processes_and_keeps_the_disk(layout: Layout, lan: Lan) -> None:
     pid = boot(layout, 1)
     inside(pid, "sh", "-c", "echo kept | tee /var/kept /etc/kept; echo lost >/run/lost")
     os.kill(pid, signal.SIGKILL)

@@ -25,7 +25,7 @@ FLAGS = {"autoscaler": ["--scan-interval=1"], "etcd": ["--log-level=debug"]}
 
 
 @pytest.mark.parametrize("addon", ALL, ids=lambda item: item.name)
-def test_each_comes_and_goes_without_a_trace(addon: Addon) -> None:
+def test_enabling_then_disabling_an_addon_restores_the_config(addon: Addon) -> None:
     config = ClusterConfig("demo", metrics=False, load_balancer=False, flags=FLAGS)
     added = addon.switch.turned(config, on=True)
     assert [item for item in ALL if item.switch.is_on(added)] == [addon]
@@ -34,7 +34,7 @@ def test_each_comes_and_goes_without_a_trace(addon: Addon) -> None:
     assert addon.switch.turned(addon.switch.turned(bare, on=True), on=False) == bare
 
 
-def test_a_flag_counts_as_its_process_takes_it() -> None:
+def test_addon_flag_is_interpreted_as_its_process_parses_it() -> None:
     (keda,) = named(["keda"])
     for flags, is_on in (
         ({"autoscaler": ["--keda-scaling"]}, True),
@@ -48,7 +48,7 @@ def test_a_flag_counts_as_its_process_takes_it() -> None:
         assert keda.switch.is_on(keda.switch.turned(config, on=True))
 
 
-def test_names_are_taken_in_any_case_and_once() -> None:
+def test_addon_names_are_case_insensitive_and_deduplicated() -> None:
     assert [item.name for item in named(["KEDA", "Ingress", "keda"])] == ["keda", "ingress"]
     assert [item.name for item in named(["metrics-server", "metrics"])] == ["metrics"], "as minikube calls it"
     with pytest.raises(
@@ -58,7 +58,7 @@ def test_names_are_taken_in_any_case_and_once() -> None:
         named(["ingress", "metallb"])
 
 
-def test_what_processes_make_is_known_by_its_name() -> None:
+def test_addon_list_names_the_objects_that_processes_create() -> None:
     """They are other processes' modules, which what removes their objects does not import."""
     made = (*keda_crds.ALL, event_driven.SCALED_OBJECT, *vertical.ALL, *definitions.ALL, *snapshots.ALL)
     assert {kind for item in ALL for kind in item.kinds} == {meta.name(item) for item in made}

@@ -33,13 +33,13 @@ def port() -> Iterator[int]:
         ("http://192.0.2.1:2379", "without an uplink"),
     ],
 )
-def test_urls_that_cannot_be(url: str, message: str) -> None:
+def test_invalid_etcd_urls_are_rejected(url: str, message: str) -> None:
     with pytest.raises(ConfigError, match=message) as error:
         external_store.check([url], Files(), uplink=False)
     assert url in str(error.value)
 
 
-def test_files_that_do_not_fit(port: int, tmp_path: Path) -> None:
+def test_inconsistent_or_missing_tls_files_are_rejected(port: int, tmp_path: Path) -> None:
     pem = str(tmp_path / "pem")
     Path(pem).write_text("pem")
     http, https = f"http://127.0.0.1:{port}", f"https://127.0.0.1:{port}"

@@ -20,7 +20,7 @@ from argosy.deploy.spec import port_mapping
         ("80:80/sctp", "tcp or udp"),
     ],
 )
-def test_nonsense_is_refused(text: str, said: str) -> None:
+def test_invalid_port_mapping_is_rejected(text: str, said: str) -> None:
     with pytest.raises(ValueError, match=r"^-p ") as error:
         port_mapping.parse(text)
     assert said in str(error.value)

@@ -108,7 +108,7 @@ def test_every_process_has_a_main_module() -> None:
         assert (path / "__main__.py").exists() or path.with_suffix(".py").exists(), line[2]
 
 
-def test_each_api_server_has_clients_of_its_own_group_first() -> None:
+def test_controllers_prefer_their_local_api_server() -> None:
     found = {item.name: item for item in control_plane(CLUSTER)}
     line = found["controllers-2"].arguments
     assert line[line.index("--api-servers") + 1] == "10.77.2.2:6444,10.77.2.1:6444"
@@ -139,7 +139,7 @@ def test_further_flags_reach_their_process() -> None:
     assert given == {"etcd-2"}
 
 
-def test_a_cluster_beside_another_names_no_address_of_that() -> None:
+def test_second_cluster_uses_only_its_own_lan_addresses() -> None:
     config = replace(CLUSTER, lan="10.78.0.0/16", port_mappings=(PortMapping(8443, 443), PortMapping(53, 30053)))
     lines = python_lines(config)
     assert "10.77." not in f"{lines} {topology_of(config)}" and "10.78.200.0/24" in f"{lines}"
@@ -148,7 +148,7 @@ def test_a_cluster_beside_another_names_no_address_of_that() -> None:
     assert "10.78.2.1|10.78.2.2:443,@:30053" in relays["port-relay"].arguments
 
 
-def test_ports_80_and_443_of_a_node_are_the_ingress_s_where_no_pod_has_them() -> None:
+def test_ports_80_and_443_fall_back_to_the_ingress() -> None:
     """As kind's `extraPortMappings` ask for them, each with its node."""
     asked = tuple(PortMapping(port + 8000, port, "node-1") for port in (80, 443, 30080))
     config = replace(CLUSTER, port_mappings=(*asked, PortMapping(8443, 443, "node-1", protocol="UDP")))
@@ -198,7 +198,7 @@ def test_the_store_stops_last_of_the_control_plane() -> None:
     assert order["scheduler"] < order["apiserver"] < order["etcd"] < order["uplink"]
 
 
-def test_the_command_line_asks_any_api_server(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cli_dials_every_api_server_socket(monkeypatch: pytest.MonkeyPatch) -> None:
     dialled: list[str] = []
 
     class Network:
@@ -211,7 +211,7 @@ def test_the_command_line_asks_any_api_server(monkeypatch: pytest.MonkeyPatch) -
     assert dialled == ["unix:/run/argosy/demo/api.sock", "unix:/run/argosy/demo/api-2.sock"]
 
 
-def test_nodes_that_share_a_disk_do_not_judge_it() -> None:
+def test_nodes_sharing_the_host_disk_have_no_disk_eviction_thresholds() -> None:
     """A machine whose disk is nearly full can run a cluster; a node that is a machine keeps upstream's threshold."""
 
     def thresholds(config: ClusterConfig) -> tuple[tuple[str, ...], float]:
@@ -240,7 +240,7 @@ JOINED = ClusterConfig(
 
 
 @pytest.mark.parametrize("config", [SERVER, JOINED], ids=["server", "joined"])
-def test_on_a_machine_they_are_understood_too(config: ClusterConfig) -> None:
+def test_server_and_join_processes_understand_their_flags(config: ClusterConfig) -> None:
     test_every_process_understands_its_flags(config)
 
 
@@ -274,7 +274,7 @@ def test_a_joined_machine_runs_a_node_alone_with_keys_of_its_own() -> None:
     assert certificate in services["proxy"]["arguments"]
 
 
-def test_a_node_that_stops_in_order_has_the_time_that_its_pods_have() -> None:
+def test_node_stop_timeout_covers_the_shutdown_grace_period() -> None:
     quick = replace(JOINED, flags={"agent": ["--shutdown-grace-period=0s"]})
     slow = replace(JOINED, flags={"agent": ["--shutdown-grace-period", "2m"]})
     waits = []
@@ -300,7 +300,7 @@ def test_programs_are_run_from_where_they_were_installed(tmp_path: Path, monkeyp
 
 
 @pytest.mark.parametrize(("is_virtual", "unproven"), [(True, "192.0.2.7,192.0.2.5"), (False, "192.0.2.7,0.0.0.0/0")])
-def test_no_node_is_certified_for_an_address_of_the_api(is_virtual: bool, unproven: str) -> None:
+def test_api_addresses_are_excluded_from_node_certificates(is_virtual: bool, unproven: str) -> None:
     endpoint = Endpoint("192.0.2.5", 6443, is_virtual)
     config = ClusterConfig("several", stores=1, address="192.0.2.10", endpoint=endpoint, api_names=("a", "192.0.2.7"))
     (line,) = (item.arguments for item in control_plane(config) if item.kind == "controllers")

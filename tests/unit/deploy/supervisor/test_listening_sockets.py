@@ -11,7 +11,7 @@ from argosy.deploy.supervisor.listening_sockets import CannotListen, ListeningSo
 from tests.ports import free_ports
 
 
-def test_they_are_kept_as_long_as_they_are_wanted() -> None:
+def test_sockets_are_kept_until_their_address_changes() -> None:
     first, second, other = free_ports(3)
     sockets = ListeningSockets()
     wanted = {"host": Listener("", LOOPBACK, first), "dns": Listener("", LOOPBACK, second)}

@@ -34,7 +34,7 @@ def node(tmp_path: Path) -> Node:
     return Node(tmp_path / "pods")
 
 
-def test_whole_lines_once_and_the_last_words_of_a_pod_that_is_gone(node: Node) -> None:
+def test_complete_lines_are_read_once_including_a_deleted_pods_last(node: Node) -> None:
     assert node.read() == []
     node.write("one\ntw")
     (line,) = node.tails.read([str(node.folder)], time.time())
@@ -53,7 +53,7 @@ def test_a_log_that_is_rotated(node: Node) -> None:
     assert node.read() == ["three\n", "two\n"]
 
 
-def test_of_a_flood_the_end_is_kept_and_the_rest_is_said(node: Node) -> None:
+def test_log_flood_keeps_the_tail_and_reports_the_gap(node: Node) -> None:
     node.read()
     node.write("a line\n" * 20_000 + "the last\n")
     gap, end = node.read()

@@ -120,7 +120,7 @@ async def until(condition: Callable[[], bool]) -> None:
 
 
 @scene("site.run")
-async def test_nodes_are_asked_for_and_given_back_over_the_wire(
+async def test_node_group_scales_up_and_down_over_grpc(
     provider: WireProvider, _groups: LocalNodeGroups, *, site: Site
 ) -> None:
     offer = await read(provider)
@@ -147,7 +147,9 @@ async def test_nodes_are_asked_for_and_given_back_over_the_wire(
 
 
 @scene("site.run")
-async def test_bounds_and_names_are_kept(provider: WireProvider, _groups: LocalNodeGroups, *, site: Site) -> None:
+async def test_size_limits_and_node_names_are_enforced(
+    provider: WireProvider, _groups: LocalNodeGroups, *, site: Site
+) -> None:
     with pytest.raises(ProviderError, match="size increase too large, desired: 4 max: 3"):
         await provider.increase("small", 4)
     with pytest.raises(ProviderError, match="must be positive"):
@@ -167,7 +169,7 @@ async def test_bounds_and_names_are_kept(provider: WireProvider, _groups: LocalN
 
 
 @scene("site.run")
-async def test_a_node_that_cannot_be_started_is_told_and_can_be_given_up(
+async def test_node_that_fails_to_start_is_reported_and_can_be_deleted(
     provider: WireProvider, _groups: LocalNodeGroups, *, site: Site
 ) -> None:
     await provider.increase("small", 1)
@@ -181,7 +183,7 @@ async def test_a_node_that_cannot_be_started_is_told_and_can_be_given_up(
 
 
 @scene("site.run")
-async def test_a_removal_that_was_begun_is_gone_on_with(
+async def test_interrupted_node_removal_is_resumed(
     provider: WireProvider, _groups: LocalNodeGroups, *, site: Site
 ) -> None:
     leaving = NodeConfig("node-small-x", 2, 1, 1 << 30, group="small", leaving=True)
@@ -213,7 +215,7 @@ async def test_a_node_is_forgotten_only_once_nothing_of_it_is_left(
     assert not controls.exists()
 
 
-def test_what_changes_the_cluster_makes_no_folder_for_a_node_that_leaves(site: Site) -> None:
+def test_certificate_sync_creates_no_directory_for_a_leaving_node(site: Site) -> None:
     """Its own may just have been removed."""
     leaving = NodeConfig("node-small-x", 2, 1, 1 << 30, group="small", leaving=True)
     config = site.config().with_node(leaving)
@@ -222,7 +224,7 @@ def test_what_changes_the_cluster_makes_no_folder_for_a_node_that_leaves(site: S
 
 
 @scene("site.run")
-async def test_a_command_that_changes_the_cluster_goes_first(
+async def test_scale_up_is_busy_while_a_command_changes_the_cluster(
     provider: WireProvider, _groups: LocalNodeGroups, *, site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(config_change, "LOCK_TIMEOUT_S", 0.1)
@@ -233,7 +235,7 @@ async def test_a_command_that_changes_the_cluster_goes_first(
 
 
 @scene("site.run")
-async def test_who_is_away_is_busy_and_what_is_no_message_is_refused(
+async def test_unreachable_provider_is_busy_and_malformed_request_is_rejected(
     _provider: WireProvider, groups: LocalNodeGroups, *, tmp_path: Path
 ) -> None:
     away = WireProvider(GrpcNetwork(), f"unix:{tmp_path}/nobody.sock")
@@ -264,7 +266,7 @@ def test_a_configuration_keeps_groups(tmp_path: Path, monkeypatch: pytest.Monkey
     assert cluster.load(layout) == config
 
 
-def test_the_flag() -> None:
+def test_node_group_flag_is_parsed() -> None:
     made = node_group("gpu=0:5,cpus=2,memory=1Gi,labels=a=b;x.io/c=d,taints=k=v:NoSchedule;t:NoExecute", 1)
     expected = NodeGroupConfig("gpu", 0, 5, 2.0, 1 << 30, ("a=b", "x.io/c=d"), ("k=v:NoSchedule", "t:NoExecute"))
     assert made == expected
@@ -300,7 +302,7 @@ def impossible_of(config: NodeGroupConfig) -> str:
         ("small=0:1,taints=k=v:Never", "EFFECT"),
     ],
 )
-def test_flags_that_cannot_be(text: str, said: str) -> None:
+def test_invalid_node_group_flag_is_rejected(text: str, said: str) -> None:
     with pytest.raises(ValueError, match=said) as caught:
         node_group(text, 1)
     assert f"--node-group {text}" in str(caught.value)

@@ -53,7 +53,7 @@ def test_status_says_why_a_process_does_not_stay_up(tmp_path: Path, capsys: pyte
 
 
 @pytest.mark.parametrize(("life_s", "problem"), [(60.0, ""), (-10.0, "certificate ended")])
-def test_status_says_that_a_certificate_has_ended(tmp_path: Path, life_s: float, problem: str) -> None:
+def test_status_reports_an_expired_certificate(tmp_path: Path, life_s: float, problem: str) -> None:
     authority = pki.Authority.create("ca", real_host())
     authority.identity.write(f"{tmp_path}/ca")
     authority.issue("admin").write(f"{tmp_path}/admin")
@@ -69,7 +69,7 @@ def test_status_says_that_a_certificate_has_ended(tmp_path: Path, life_s: float,
     assert asyncio.run(asked()) == problem
 
 
-def test_a_start_is_looked_at_up_to_what_is_not_well_yet(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_startup_health_check_stops_at_the_first_unhealthy_process(monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[str] = []
     well = {"apiserver-1"}
 

@@ -103,7 +103,7 @@ def eventually(check: Callable[[], bool]) -> None:
     assert wait_until(check, 15.0)
 
 
-def test_what_dies_is_restarted_and_no_connection_is_refused(layout: Layout, config: ClusterConfig) -> None:
+def test_dead_process_is_restarted_and_no_connection_is_refused(layout: Layout, config: ClusterConfig) -> None:
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "apiserver-1") > 0)
     first = ask(config.port)
@@ -147,7 +147,7 @@ def test_a_new_supervisor_adopts_the_children_and_their_sockets(layout: Layout, 
     assert ask(config.port) not in (0, before["apiserver-1"]), "the socket was taken back"
 
 
-def test_who_was_started_as_the_supervisor_died_makes_room(layout: Layout, config: ClusterConfig) -> None:
+def test_unrecorded_child_of_a_dead_supervisor_is_killed_and_replaced(layout: Layout, config: ClusterConfig) -> None:
     """Between the start of a process and the note of it: an API server has the port then, a store its folder."""
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "scheduler-1") > 0)
@@ -167,7 +167,7 @@ def test_who_was_started_as_the_supervisor_died_makes_room(layout: Layout, confi
     eventually(lambda: pid_of(layout, "scheduler-1") == before["scheduler-1"])
 
 
-def test_what_died_in_between_is_started(layout: Layout, config: ClusterConfig) -> None:
+def test_new_supervisor_restarts_processes_that_died_meanwhile(layout: Layout, config: ClusterConfig) -> None:
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "scheduler-1") > 0)
     before = {name: pid_of(layout, name) for name in ("supervisor", "apiserver-1", "etcd-1")}
@@ -191,7 +191,7 @@ def change_store(layout: Layout, config: ClusterConfig) -> None:
     control_socket.call(layout, "reload")
 
 
-def test_an_api_server_goes_on_when_the_store_has_other_members(layout: Layout, config: ClusterConfig) -> None:
+def test_api_server_is_not_restarted_when_etcd_membership_changes(layout: Layout, config: ClusterConfig) -> None:
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "scheduler-1") > 0)
     first = pid_of(layout, "apiserver-1")
@@ -203,7 +203,7 @@ def test_an_api_server_goes_on_when_the_store_has_other_members(layout: Layout, 
     assert store_of(pid_of(layout, "apiserver-1")).count(",") == 1, "what is started later knows them"
 
 
-def test_an_api_server_that_cannot_follow_the_store_starts_again(layout: Layout, config: ClusterConfig) -> None:
+def test_older_api_server_is_restarted_when_etcd_membership_changes(layout: Layout, config: ClusterConfig) -> None:
     """One of an earlier release lives on under a supervisor of this one."""
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "scheduler-1") > 0)
@@ -224,9 +224,7 @@ def test_an_api_server_that_cannot_follow_the_store_starts_again(layout: Layout,
     assert store_of(pid_of(layout, "apiserver-1")).count(",") == 1
 
 
-def test_one_of_an_earlier_release_is_exchanged_and_its_processes_go_on(
-    layout: Layout, config: ClusterConfig
-) -> None:
+def test_older_supervisor_is_replaced_and_its_processes_keep_running(layout: Layout, config: ClusterConfig) -> None:
     os.makedirs(layout.logs, exist_ok=True)
     former = [
         sys.executable,
@@ -248,7 +246,7 @@ def test_one_of_an_earlier_release_is_exchanged_and_its_processes_go_on(
     assert launch.is_running(layout)
 
 
-def test_there_is_one_supervisor_and_nonsense_does_not_end_it(layout: Layout, config: ClusterConfig) -> None:
+def test_supervisor_is_a_singleton_and_survives_malformed_requests(layout: Layout, config: ClusterConfig) -> None:
     launch.start_supervisor(layout)
     done = subprocess.run(
         [sys.executable, "-m", "argosy.deploy.supervisor", "--name", layout.name],

@@ -74,7 +74,7 @@ def ended(running: Running) -> str:
     return running.reap()
 
 
-def test_it_is_as_if_executed(zygote: Zygote, tmp_path: Path) -> None:
+def test_forked_process_looks_like_an_executed_one(zygote: Zygote, tmp_path: Path) -> None:
     log = tmp_path / "log"
     log.write_text("before\n")
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -87,14 +87,14 @@ def test_it_is_as_if_executed(zygote: Zygote, tmp_path: Path) -> None:
     assert said["leads"] and said["shared"]
 
 
-def test_it_ends_as_if_executed(zygote: Zygote, tmp_path: Path) -> None:
+def test_forked_process_exits_like_an_executed_one(zygote: Zygote, tmp_path: Path) -> None:
     log = tmp_path / "log"
     assert ended(zygote.spawn(line("cannot go on", "late"), namespace="", log=str(log), sockets={})) == "code 1"
     assert log.read_text().splitlines()[1:] == ["cannot go on", "by a thread", "at exit"]
 
 
 @pytest.mark.root
-def test_it_enters_a_namespace(zygote: Zygote, layout: Layout, tmp_path: Path) -> None:
+def test_forked_process_enters_its_network_namespace(zygote: Zygote, layout: Layout, tmp_path: Path) -> None:
     name = f"{layout.prefix}zygote"
     netns.tool(["ip", "netns", "add", name])
     try:
@@ -105,7 +105,7 @@ def test_it_enters_a_namespace(zygote: Zygote, layout: Layout, tmp_path: Path) -
         netns.tool(["ip", "netns", "del", name])
 
 
-def test_what_it_forked_lives_on(zygote: Zygote, tmp_path: Path) -> None:
+def test_forked_process_outlives_the_zygote(zygote: Zygote, tmp_path: Path) -> None:
     running = zygote.spawn(line("0", "wait"), namespace="", log=str(tmp_path / "log"), sockets={})
     zygote.close()
     assert children.start_ticks(running.pid) == running.ticks != 0
@@ -113,7 +113,7 @@ def test_what_it_forked_lives_on(zygote: Zygote, tmp_path: Path) -> None:
     assert ended(running) == "signal SIGKILL"
 
 
-def test_what_cannot_be_loaded_is_refused_and_ends_it(zygote: Zygote, tmp_path: Path) -> None:
+def test_import_failure_raises_and_ends_the_zygote(zygote: Zygote, tmp_path: Path) -> None:
     log = str(tmp_path / "log")
     with pytest.raises(SpawnError, match="broken: no fork"):
         zygote.spawn(line(module="broken"), namespace="", log=log, sockets={})

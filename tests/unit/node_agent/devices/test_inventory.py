@@ -15,7 +15,7 @@ DEVICES = {
 }
 
 
-def test_what_is_left_by_init_containers_comes_first_then_what_is_near() -> None:
+def test_init_container_devices_are_reused_first_then_numa_local_ones() -> None:
     free, near = frozenset(DEVICES), Hint(frozenset({1}), preferred=True)
     assert inventory.choice("r", DEVICES, free, NONE, 1, near).settled(["a0", "b1"]) == ["b1"]
     assert inventory.choice("r", DEVICES, free, NONE, 3, near).settled() == ["a1", "b1", "a0"]

@@ -155,7 +155,7 @@ async def test_a_claim_is_prepared_for_its_first_pod_and_unprepared_after_its_la
 
 
 @scene(play, start=False)
-async def test_a_second_try_after_one_driver_failed_gives_each_device_once(world: World, *, tmp_path: Path) -> None:
+async def test_retry_after_one_driver_failed_adds_each_device_once(world: World, *, tmp_path: Path) -> None:
     node = Node(world, tmp_path)
     await node.driver()
     other = await node.driver("nic.example.com", "/nic")
@@ -178,7 +178,7 @@ async def test_a_claim_that_is_not_reserved_for_the_pod_is_not_prepared(world: W
 
 
 @scene(play, start=False)
-async def test_a_pod_is_neither_over_nor_gone_before_its_devices_are_back(world: World, *, tmp_path: Path) -> None:
+async def test_pod_does_not_terminate_until_its_claims_are_unprepared(world: World, *, tmp_path: Path) -> None:
     node = Node(world, tmp_path)
     driver = await node.driver()
     await node.pod("job", "a", restartPolicy="Never", annotations={PREFIX + "exit-after-s": "5"})
@@ -209,7 +209,7 @@ async def test_a_pod_does_not_join_a_claim_that_is_being_unprepared(world: World
 
 
 @scene(play, start=False)
-async def test_a_claim_s_namesake_waits_until_the_old_one_is_unprepared(world: World, *, tmp_path: Path) -> None:
+async def test_recreated_claim_waits_until_the_old_one_is_unprepared(world: World, *, tmp_path: Path) -> None:
     node = Node(world, tmp_path)
     driver = await node.driver()
     await node.pod("first", "a")
@@ -225,7 +225,7 @@ async def test_a_claim_s_namesake_waits_until_the_old_one_is_unprepared(world: W
 
 
 @scene(play, start=False)
-async def test_the_next_agent_knows_what_was_prepared(world: World, *, tmp_path: Path) -> None:
+async def test_prepared_claims_survive_a_kubelet_restart(world: World, *, tmp_path: Path) -> None:
     node = Node(world, tmp_path)
     driver = await node.driver()
     for name in ("stays", "goes"):
@@ -246,7 +246,7 @@ async def test_the_next_agent_knows_what_was_prepared(world: World, *, tmp_path:
 
 
 @scene(play, start=False)
-async def test_health_is_told_until_it_is_too_old(world: World, *, tmp_path: Path) -> None:
+async def test_device_health_becomes_unknown_when_stale(world: World, *, tmp_path: Path) -> None:
     node = Node(world, tmp_path)
     driver = await node.driver()
     await node.pod("p", "a")
@@ -265,7 +265,7 @@ async def test_health_is_told_until_it_is_too_old(world: World, *, tmp_path: Pat
 
 
 @scene(play, start=False)
-async def test_slices_go_when_no_process_of_their_driver_answers(world: World, *, tmp_path: Path) -> None:
+async def test_resource_slices_are_deleted_when_their_driver_is_gone(world: World, *, tmp_path: Path) -> None:
     node = Node(world, tmp_path)
     for name, options in (("own", {}), ("other", {"driver": "nic.example.com"}), ("far", {"node": "far"})):
         await world.client.resourceslices.create(resource_slice(name, "d", **{"node": NODE, **options}))

@@ -92,7 +92,7 @@ async def test_unused_images_go_before_pods_do(world: World) -> None:
 
 
 @scene(play)
-async def test_an_image_that_a_new_pod_wants_stays(world: World) -> None:
+async def test_image_needed_by_a_new_pod_is_not_deleted(world: World) -> None:
     """It came while others were deleted."""
     world.api.put("pods", make_pod())
     await world.runtime.pull_image("third:1", None, None)
@@ -121,7 +121,7 @@ STUBBORN = {"fake.argosy.dev/stop-after-s": "1000"}
 
 
 @scene(play)
-async def test_a_node_short_of_process_numbers_ends_the_pod_that_has_most(world: World) -> None:
+async def test_pid_pressure_evicts_the_pod_with_most_processes(world: World) -> None:
     await world.stop()
     agent = world.start(eviction_hard=("pid.available<100",))
     counts = {}
@@ -138,7 +138,7 @@ async def test_a_node_short_of_process_numbers_ends_the_pod_that_has_most(world:
 
 @pytest.mark.parametrize(("is_hard", "own_s", "wanted_s"), [(True, 30, 2), (False, 30, 20), (False, 8, 8)])
 @scene(play)
-async def test_an_evicted_pod_has_no_more_time_than_the_threshold_and_its_spec_allow(
+async def test_eviction_grace_period_is_capped_by_threshold_and_pod_spec(
     world: World, *, is_hard: bool, own_s: int, wanted_s: int
 ) -> None:
     await world.stop()
@@ -157,7 +157,7 @@ async def test_an_evicted_pod_has_no_more_time_than_the_threshold_and_its_spec_a
 
 
 @scene(play)
-async def test_a_pod_that_is_slow_to_go_is_evicted_when_it_is_its_turn(world: World) -> None:
+async def test_slowly_terminating_pod_is_evicted_in_its_turn(world: World) -> None:
     """Else the others would go one by one, while it keeps what the node is short of."""
     world.api.put("pods", make_pod("slow", terminationGracePeriodSeconds=900, annotations=STUBBORN))
     world.api.put("pods", make_pod("other", priority=10))
@@ -169,7 +169,7 @@ async def test_a_pod_that_is_slow_to_go_is_evicted_when_it_is_its_turn(world: Wo
 
 
 @scene(play)
-async def test_images_that_were_there_before_the_agent_go_at_the_first_shortage(world: World) -> None:
+async def test_preexisting_images_are_deleted_at_the_first_disk_pressure(world: World) -> None:
     world.api.put("pods", make_pod())
     await world.running("default/web")
     facts(world).levels = {IMAGEFS: Level(5, 100)}
@@ -178,7 +178,7 @@ async def test_images_that_were_there_before_the_agent_go_at_the_first_shortage(
 
 
 @scene(play)
-async def test_a_disk_that_images_cannot_free_is_told_of_with_its_figures(world: World) -> None:
+async def test_insufficient_image_gc_emits_free_disk_space_failed(world: World) -> None:
     await world.stop()
     world.start(eviction_hard=())
     facts(world).levels = {IMAGEFS: Level(GIB // 2, 10 * GIB)}
@@ -198,13 +198,13 @@ async def test_a_disk_that_images_cannot_free_is_told_of_with_its_figures(world:
     ],
 )
 @scene(play, start=False)
-async def test_impossible_rules_for_images_are_refused(world: World, *, flags: dict[str, int], said: str) -> None:
+async def test_invalid_image_gc_settings_are_rejected(world: World, *, flags: dict[str, int], said: str) -> None:
     with pytest.raises(ValueError, match=said):
         world.start(**flags)
 
 
 @scene(play)
-async def test_containers_of_pods_that_are_over_go_before_running_pods_do(world: World) -> None:
+async def test_dead_containers_are_removed_before_pods_are_evicted(world: World) -> None:
     """With their images. What an evicted pod wrote is in such a container, too."""
     done = make_pod("done", containers=[{"name": "main", "image": "other:1"}], restartPolicy="Never")
     done["metadata"]["annotations"] = {"fake.argosy.dev/exit-after-s": "1"}

@@ -11,7 +11,7 @@ def image(name: str, size_bytes: int = 10, pinned: bool = False) -> Image:
     return Image(f"sha256:{name}", (f"docker.io/library/{name}:1",), (), size_bytes, pinned=pinned)
 
 
-def test_images_that_go() -> None:
+def test_image_gc_selection_and_bytes_to_free() -> None:
     records = image_gc.ImageRecords()
     images = [image("used"), image("old"), image("older"), image("kept"), image("own", pinned=True)]
     records.seen(images, ["sha256:used", "sha256:old"], 10)

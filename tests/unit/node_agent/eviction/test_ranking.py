@@ -13,7 +13,7 @@ from tests.unit.node_agent.node_world import make_pod
 GIB, MIB = 1 << 30, 1 << 20
 
 
-def test_a_soft_shortage_must_last() -> None:
+def test_soft_threshold_waits_for_its_grace_period() -> None:
     soft, hard, times = Threshold(NODEFS, 1, grace_s=30), Threshold(MEMORY, 1), ThresholdTimes()
     assert times.due([soft, hard], 100) == [hard]
     assert times.due([soft], 129) == []
@@ -28,7 +28,7 @@ def pod(name: str, request: str = "", priority: int = 0, **metadata: Any) -> Jso
     return {**made, "metadata": {**made["metadata"], "uid": name, **metadata}}
 
 
-def test_who_goes_first() -> None:
+def test_eviction_order() -> None:
     pods = [
         pod("within", "100Mi"),
         pod("low-within", "100Mi", priority=-5),
@@ -50,7 +50,7 @@ def test_who_goes_first() -> None:
     assert found == ["low-within", "within", "important-beyond"]
 
 
-def test_what_is_said() -> None:
+def test_eviction_messages() -> None:
     used, short = PodConsumption(memory={"main": 60 * MIB}), Threshold(MEMORY, 100 * MIB)
     assert eviction_message(pod("a", "50Mi"), used, short, Level(90 * MIB, GIB)) == (
         "The node was low on resource: memory. Threshold quantity: 100Mi, available: 90Mi. "
@@ -64,7 +64,7 @@ def test_what_is_said() -> None:
     assert eviction_message(pod("a", "90Mi"), used, short, Level(1, GIB)).endswith("available: 1. ")
 
 
-def test_init_containers_and_a_pods_own_request_are_told_of_too() -> None:
+def test_eviction_message_covers_sidecars_and_pod_level_requests() -> None:
     shared = pod("a")
     shared["spec"]["initContainers"] = [{"name": "sidecar", "restartPolicy": "Always"}]
     shared["spec"]["resources"] = {"requests": {"memory": "10Mi"}}

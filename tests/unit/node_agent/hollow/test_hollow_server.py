@@ -15,7 +15,7 @@ NODES = {0: ("hollow-1", SimpleNamespace), 255: ("hollow-256", lambda: None)}
 
 
 @scene(real_time)
-async def test_a_node_answers_on_its_address_while_it_has_power():
+async def test_request_is_routed_to_the_powered_on_node_at_its_address():
     agents = by_address("10.77.16.1", NODES)
     assert agents("10.77.17.0") == ("hollow-256", None)
     server = HollowServer(AddressBlock("10.77.16.1", 256), 10250, lambda: None, agents, NO_API, HandClock())

@@ -59,7 +59,7 @@ async def test_nodes_are_what_the_command_line_says(api: NodeApi) -> None:
 
 
 @scene(play)
-async def test_each_runs_its_own_pods(api: NodeApi) -> None:
+async def test_each_hollow_node_runs_its_own_pods(api: NodeApi) -> None:
     for number in (1, 2, 3):
         api.put("pods", make_pod(f"web-{number}", nodeName=f"hollow-{number}"))
     await until(lambda: all(phase(api, f"web-{number}") == "Running" for number in (1, 2, 3)))
@@ -74,7 +74,7 @@ async def test_pods_that_must_not_be_root_run_too(api: NodeApi) -> None:
 
 
 @scene(play)
-async def test_they_share_one_watch_of_each_resource(api: NodeApi) -> None:
+async def test_hollow_nodes_share_one_watch_per_resource(api: NodeApi) -> None:
     assert api.lists == 5, "pods, nodes, services, claims and volumes"
 
 
@@ -104,14 +104,14 @@ INIT = {"name": "init", "image": "busybox:1"}
     [("Always", "main", None), ("Never", "main", 2.0), ("OnFailure", "main", 2.0), ("Always", "init", 2.0)]
     + [(restart, "side", None) for restart in ("Always", "Never")],
 )
-def test_what_is_to_end_ends(restart: str, container: str, expected: float | None) -> None:
+def test_only_job_and_init_containers_exit(restart: str, container: str, expected: float | None) -> None:
     """Jobs and init containers do; what serves and sidecars do not."""
     pod = make_pod(restartPolicy=restart, initContainers=[INIT, {**INIT, "name": "side", "restartPolicy": "Always"}])
     assert lifetime_s(pod, container, 2.0) == expected
 
 
 @scene(play)
-async def test_an_annotation_that_makes_no_sense_is_named(api: NodeApi) -> None:
+async def test_invalid_annotation_is_reported_in_pod_status(api: NodeApi) -> None:
     api.put("pods", make_pod("web", nodeName="hollow-1", annotations={"fake.argosy.dev/exit-after-s": "soon"}))
     await until(lambda: meta.status(api.one("pods", "default/web") or {}).get("containerStatuses"))
     await until(lambda: "'soon' is no number" in str(api.one("pods", "default/web")))

@@ -56,7 +56,7 @@ def test_each_path_is_a_subresource_of_the_node(path, wanted):
 
 
 @scene(real_time)
-async def test_a_token_with_the_right_is_let_in_and_no_further():
+async def test_token_is_authorized_only_for_its_subresources():
     api = Api("metrics")
     access = Access("node-1", HandClock(), api)
     assert await access.refusal(None, "Bearer t", "GET", "/metrics/cadvisor") is None
@@ -79,14 +79,14 @@ async def test_a_token_with_the_right_is_let_in_and_no_further():
 
 
 @scene(real_time)
-async def test_nobody_is_anonymous():
+async def test_anonymous_requests_get_401():
     access = Access("node-1", HandClock(), Api("metrics"))
     for authorization in ("", "Bearer ", "Bearer stolen", "Basic t"):
         assert await access.refusal(None, authorization, "GET", "/metrics") == (401, "Unauthorized")
 
 
 @scene(real_time)
-async def test_administrators_need_no_api_server_and_others_are_not_let_in_without_one():
+async def test_only_admins_are_authorized_while_the_api_server_is_down():
     for access in (Access("node-1", HandClock(), Api(away=True)), Access("node-1", HandClock())):
         assert await access.refusal(ADMINISTRATOR, "", "POST", "/exec/default/web/main") is None
         assert await access.refusal(None, "Bearer t", "GET", "/metrics") == (401, "Unauthorized")

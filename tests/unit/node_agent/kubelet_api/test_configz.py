@@ -6,7 +6,7 @@ from argosy.node_agent.hollow.hollow_agent import hollow_config
 from argosy.node_agent.kubelet_api import configz
 
 
-def test_configz_says_the_flags_in_upstreams_words():
+def test_configz_uses_upstream_field_names():
     found = configz.document(hollow_config("n", "10.0.0.1", listen="10.0.0.1:10250"))["kubeletconfig"]
     assert (found["apiVersion"], found["kind"]) == ("kubelet.config.k8s.io/v1beta1", "KubeletConfiguration")
     assert (found["address"], found["port"], found["healthzPort"]) == ("10.0.0.1", 10250, 10248)

@@ -17,7 +17,7 @@ from tests.unit.stream_path import stream_path
 
 
 @scene(stream_path)
-async def test_an_agent_that_has_just_started_is_given_time_to_learn_of_its_pods(
+async def test_lookup_waits_for_a_new_kubelet_to_learn_its_pods(
     path: Any, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     Path(path.runtime.logs["app-0"]).write_text(line(1, "one"))

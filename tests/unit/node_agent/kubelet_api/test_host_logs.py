@@ -46,7 +46,7 @@ def test_a_folder_is_a_page_of_links(root):
 
 
 @pytest.mark.parametrize("path", ["outside", "beside", "pipe", "missing", "pods/0.log/x"])
-def test_nothing_else_is(path, root):
+def test_other_paths_get_404_and_leak_no_descriptors(path, root):
     before = os.listdir("/proc/self/fd")
     with pytest.raises(LookupFailure) as refused:
         find(path, root)
@@ -54,7 +54,7 @@ def test_nothing_else_is(path, root):
     assert len(os.listdir("/proc/self/fd")) == len(before)
 
 
-def test_nobody_climbs_out(root):
+def test_path_traversal_is_rejected(root):
     for path in ("../secret", "pods/../../secret", "a\0b"):
         with pytest.raises(LookupFailure) as refused:
             find(path, root)

@@ -18,7 +18,7 @@ def samples(world: World, name: str) -> dict[str, float]:
 
 
 @scene(play)
-async def test_refused_pods_are_counted_by_reasons_that_no_user_makes_up(world: World) -> None:
+async def test_admission_rejection_reason_label_is_bounded(world: World) -> None:
     world.api.change("nodes", NODE, {"status": {"allocatable": {"example.com/gpu": "1"}}})
     await asyncio.sleep(0.1)
     for name, resource in (("a", "cpu"), ("b", "cpu"), ("c", "example.com/gpu")):
@@ -50,7 +50,7 @@ async def test_each_end_of_a_container_is_counted_once(world: World) -> None:
 
 
 @scene(play)
-async def test_the_indicator_of_a_pods_start_leaves_out_pulls_init_containers_and_pods_with_state(
+async def test_pod_start_sli_excludes_pulls_init_containers_and_stateful_pods(
     world: World,
 ) -> None:
     world.runtime.times = FakeTimes(pull_s=20)

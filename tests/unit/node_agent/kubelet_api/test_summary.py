@@ -42,7 +42,7 @@ def test_the_summary_has_node_pods_and_containers():
     assert "usageNanoCores" not in pod["cpu"]
 
 
-def test_swap_is_told_of_where_the_kernel_counts_it():
+def test_swap_is_reported_only_when_measured():
     (pod,) = FOUND.pods
     main = replace(MAIN, usage=replace(MAIN.usage, swap_bytes=5))
     swapping = replace(pod, usage=replace(pod.usage, swap_bytes=7), containers=(main,))

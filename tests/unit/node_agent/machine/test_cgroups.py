@@ -43,7 +43,7 @@ def test_limits_are_written_in_either_version(tmp_path: Path) -> None:
     assert (folder / "cpu.weight").read_text() == "1"
 
 
-def test_a_container_out_of_memory_ends_as_a_whole_where_control_groups_can_do_that() -> None:
+def test_oom_group_is_set_only_on_cgroup_v2() -> None:
     assert NodeCgroups("/", HYBRID).container_files() == {}
     files = NodeCgroups("/", "33 20 0:29 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw").container_files()
     message = container_config_message(ContainerConfig("main", 0, "i", "i"), files)
@@ -68,7 +68,7 @@ def test_best_effort_pods_get_what_the_others_leave(tmp_path: Path) -> None:
 
 @pytest.mark.root
 @needs_root
-def test_what_is_left_in_a_pods_group_is_killed() -> None:
+def test_leftover_processes_in_a_pod_cgroup_are_killed() -> None:
     """As a `crun create` that a busy machine left behind, in a group below the pod's."""
     root = f"/argosy-kill-test-{os.getpid()}"
     groups = NodeCgroups(root)

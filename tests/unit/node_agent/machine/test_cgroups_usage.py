@@ -33,7 +33,7 @@ def test_usage_of_a_node_with_v2_groups(tmp_path: Path) -> None:
     assert NodeCgroups("n", mounts).usage() == NodeUsage(77_000, 0)
 
 
-def test_process_numbers_of_a_pod(tmp_path: Path) -> None:
+def test_pod_process_count(tmp_path: Path) -> None:
     groups = NodeCgroups("/", f"1 1 0:1 / {tmp_path} rw - cgroup2 cgroup2 rw")
     assert groups.processes("u", "Guaranteed") == 0
     (tmp_path / "kubepods/podu/c").mkdir(parents=True)

@@ -18,7 +18,7 @@ from tests.unit.node_agent.node_world import NODE
 GIB, MIB = 1 << 30, 1 << 20
 
 
-def test_what_a_machine_has(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_eviction_signals_of_the_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(facts, "meminfo", lambda: {"MemTotal": 4 * GIB})
     root, group = tmp_path / "kubelet", tmp_path / "memory"
     group.mkdir()

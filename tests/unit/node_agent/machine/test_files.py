@@ -68,7 +68,7 @@ def sized(cpu: str, memory: str = "64Mi", *, limit_cpu: str = "", limit_memory: 
     return {"requests": {"cpu": cpu, "memory": memory}, **({"limits": limits} if limits else {})}
 
 
-def test_what_is_kept_survives_and_a_broken_file_is_no_answer(tmp_path: Path) -> None:
+def test_saved_allocation_is_reloaded_and_a_corrupt_one_is_ignored(tmp_path: Path) -> None:
     files = NodeFiles(str(tmp_path / "root"), str(tmp_path / "logs"), "cluster.local", "/nowhere")
     assert files.allocation("u") is None
     kept = {"allocated": {"main": sized("1")}, "actual": {}}
@@ -91,7 +91,7 @@ def test_everybody_may_read_the_hosts_file_whatever_the_umask(tmp_path: Path) ->
     assert (hosts.container_path, os.stat(hosts.host_path).st_mode & 0o777) == ("/etc/hosts", 0o644)
 
 
-def test_a_node_that_is_told_of_no_resolver_file_gives_pods_none_of_its_servers(tmp_path: Path) -> None:
+def test_empty_resolv_conf_setting_gives_only_localhost(tmp_path: Path) -> None:
     """For a configuration without anything in it, containerd copies the node's /etc/resolv.conf."""
     files = NodeFiles(str(tmp_path / "root"), str(tmp_path / "logs"), "cluster.local", "")
     assert files.node_dns().servers == ("127.0.0.1",)

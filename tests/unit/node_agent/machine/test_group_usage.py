@@ -32,7 +32,7 @@ V2 = {
 
 
 @pytest.mark.parametrize("files", [V1, V2], ids=["v1", "v2"])
-def test_both_versions_say_the_same(files, tmp_path):
+def test_cgroup_v1_and_v2_report_the_same_usage(files, tmp_path):
     for name, text in files.items():
         path = tmp_path / name
         path.parent.mkdir(parents=True, exist_ok=True)

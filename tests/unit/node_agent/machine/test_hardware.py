@@ -30,6 +30,6 @@ def test_two_sockets_with_threads_and_huge_pages(tmp_path: Path) -> None:
     assert layout.numa[2] == NumaNode({"memory": 4 * GIB, "hugepages-2Mi": GIB}, {0: 21, 2: 10})
 
 
-def test_a_kernel_that_tells_nothing_has_one_numa_node(tmp_path: Path) -> None:
+def test_missing_sysfs_topology_gives_one_numa_node(tmp_path: Path) -> None:
     layout = hardware.layout({0, 1}, GIB, root=str(tmp_path))
     assert (layout.cpus, layout.numa) == ({0: Cpu(0), 1: Cpu(1)}, {0: NumaNode({"memory": GIB})})

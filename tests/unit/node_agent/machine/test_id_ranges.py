@@ -39,7 +39,7 @@ def test_each_pod_has_its_own_range_for_life(tmp_path: Path) -> None:
     assert of(tmp_path, "e") == found[1]
 
 
-def test_larger_ranges_keep_clear_of_those_from_before(tmp_path: Path) -> None:
+def test_larger_ranges_do_not_overlap_existing_ones(tmp_path: Path) -> None:
     allow(tmp_path, f"kubelet:{3 * UNIT}:{UNIT}")
     assert of(tmp_path, "old") == IdRange(3 * UNIT, UNIT)
     allow(tmp_path, f"kubelet:{2 * UNIT}:{4 * UNIT}")
@@ -64,7 +64,7 @@ def test_by_default_all_ids_but_the_nodes_own_and_the_last_are_given(tmp_path: P
         ("kubelet:65536", "", "kubelet:FIRST:COUNT is wanted"),
     ],
 )
-def test_subordinate_ids_that_cannot_be_are_named(tmp_path: Path, users: str, groups: str, said: str) -> None:
+def test_invalid_subordinate_ids_are_rejected(tmp_path: Path, users: str, groups: str, said: str) -> None:
     allow(tmp_path, users, groups)
     with pytest.raises(ConfigError, match=said):
         of(tmp_path, "a")
@@ -78,6 +78,6 @@ def test_no_range_is_given_while_a_record_cannot_be_read(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize("count", ["0", "1000", "-65536", str(1 << 32)])
-def test_a_pods_count_is_a_multiple_of_the_unit(count: str) -> None:
+def test_ids_per_pod_must_be_a_multiple_of_65536(count: str) -> None:
     with pytest.raises(ValueError, match="a multiple of 65536"):
         read_some(Config, [f"--user-namespaces-ids-per-pod={count}"])

@@ -42,7 +42,7 @@ def test_collectors_find_each_log_by_a_link_until_the_container_is_removed(tmp_p
     assert os.listdir(links) == []
 
 
-def test_a_links_name_is_as_long_as_a_file_may_be_called() -> None:
+def test_link_name_is_truncated_to_the_filename_limit() -> None:
     """Upstream's `TestLogSymLink`: the prefix cannot exceed 251 characters."""
     name = link_name("p" * 128, "n" * 10, "c" * 70, "i" * 80)
     assert name == f"{'p' * 128}_{'n' * 10}_{'c' * 70}-{'i' * 80}"[:251] + ".log"

@@ -74,7 +74,7 @@ async def test_logs_rotate_and_the_oldest_go(*, tmp_path: Path) -> None:
 
 
 @scene(real_time)
-async def test_no_line_is_lost_where_the_runtime_does_not_open_the_log_anew(*, tmp_path: Path) -> None:
+async def test_no_line_is_lost_when_the_runtime_fails_to_reopen_the_log(*, tmp_path: Path) -> None:
     """As upstream, the file gets its name back; a new one that the runtime began all the same stays."""
     keeper, writer = LogRotator(10, 9), Writer(tmp_path / "0.log")
     writer.trouble = ["refused", "late", "refused"]
@@ -91,7 +91,7 @@ async def test_no_line_is_lost_where_the_runtime_does_not_open_the_log_anew(*, t
 
 
 @scene(real_time)
-async def test_a_log_that_an_agent_left_moved_aside_is_begun_anew(*, tmp_path: Path) -> None:
+async def test_interrupted_rotation_reopens_the_log(*, tmp_path: Path) -> None:
     writer = Writer(tmp_path / "0.log")
     writer.write("before")
     writer.path.rename(tmp_path / "0.log.1")
@@ -100,7 +100,7 @@ async def test_a_log_that_an_agent_left_moved_aside_is_begun_anew(*, tmp_path: P
     assert writer.path.read_text() == "after\n" and writer.kept() == writer.written
 
 
-def test_a_packed_log_is_for_those_who_might_read_it_before(tmp_path: Path) -> None:
+def test_compressed_log_keeps_its_file_mode(tmp_path: Path) -> None:
     for number in (1, 2):
         (tmp_path / f"0.log.{number}").touch(0o640)
     rotated_logs.pack(str(tmp_path / "0.log"))

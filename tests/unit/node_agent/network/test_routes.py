@@ -18,7 +18,7 @@ class Planned(PodRoutes):
         """Nothing reaches the kernel."""
 
 
-def test_hollow_nodes_get_none() -> None:
+def test_hollow_nodes_get_no_routes() -> None:
     """Each would have all routes looked at again, on every real node."""
 
     async def main() -> None:

@@ -83,7 +83,7 @@ def test_the_usual_policy_for_dns_opens_dns_and_nothing_else_there() -> None:
     assert egress(world(), {"to": [{**DNS_PEER, "podSelector": {}}], "ports": [{"port": "dns-tcp"}]}) == {("TCP", 53)}
 
 
-def test_dns_on_another_port_is_what_policies_call_53() -> None:
+def test_port_53_policy_matches_dns_on_another_port() -> None:
     both = {("UDP", 10053), ("TCP", 10053)}
     assert egress(world(10053), {"to": [DNS_PEER], "ports": BOTH}) == both
     assert egress(world(10053), {"ports": BOTH}) == both | {("UDP", 53), ("TCP", 53)}
@@ -125,7 +125,7 @@ def test_the_ingress_is_let_in_by_its_namespace_or_labels_and_the_api_server_is_
     assert egress(world(), {"to": [{"namespaceSelector": space}]}) == {("TCP", 80), ("TCP", 443)}
 
 
-def test_a_namespace_of_the_ingress_counts_as_it_is_labelled() -> None:
+def test_ingress_namespace_selector_follows_its_labels() -> None:
     found = world()
     peer = {"namespaceSelector": {"matchLabels": {"edge": "yes"}}}
     assert ingress(found, peer) == set()
@@ -136,6 +136,6 @@ def test_a_namespace_of_the_ingress_counts_as_it_is_labelled() -> None:
     assert ingress(found, peer) == set()
 
 
-def test_no_other_slice_puts_an_address_into_a_namespace() -> None:
+def test_other_endpoint_slices_are_not_built_in_peers() -> None:
     slice_ = addon_objects.ingress_addresses(["10.77.2.1"], ["10.77.4.1"])[3]
     assert built_in_of({**slice_, "metadata": {**slice_["metadata"], "name": "mine"}}) is None

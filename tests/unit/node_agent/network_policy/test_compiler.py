@@ -223,7 +223,7 @@ FACTS: JsonObject = {
 }  # fmt: skip
 
 
-def test_an_address_waits_while_a_selected_pod_has_none() -> None:
+def test_unknown_addresses_are_held_while_a_selected_pod_has_no_ip() -> None:
     world = PolicyCompiler(NODE)
     world.set_policy("s/0", policy_of(policy("s", 0, DENY)))
     starting = pod(1, FACTS)

@@ -102,7 +102,7 @@ def test_a_serving_certificate_for_its_own_names(tmp_path: Path) -> None:
     assert loaded.public_key() == key.public_key()
 
 
-def test_nothing_is_asked_before_the_node_is_registered(tmp_path: Path) -> None:
+def test_no_csr_is_created_before_the_node_is_registered(tmp_path: Path) -> None:
     AUTHORITY.issue("system:node:node-a", organizations=["system:nodes"]).write(str(tmp_path / "agent"))
     cluster = Cluster()
     looks = iter(range(20))
@@ -125,7 +125,7 @@ def test_a_certificate_near_its_end_is_renewed_with_its_key(tmp_path: Path, monk
     assert loaded.subject.rfc4514_string() == "CN=system:node:node-a,O=system:nodes"
 
 
-def test_what_is_good_is_left_alone(tmp_path: Path) -> None:
+def test_valid_certificates_are_not_renewed(tmp_path: Path) -> None:
     for name in ("agent", "server"):
         AUTHORITY.issue("system:node:node-a", server=True).write(str(tmp_path / name))
     cluster = Cluster()
@@ -133,7 +133,7 @@ def test_what_is_good_is_left_alone(tmp_path: Path) -> None:
     assert not cluster.made
 
 
-def test_refusals_are_told_apart_from_waiting() -> None:
+def test_denied_csr_is_distinguished_from_a_pending_one() -> None:
     assert requests.answer({"status": {}}) is None
     denied = {"status": {"conditions": [{"type": "Denied", "status": "True", "message": "no"}]}}
     with pytest.raises(requests.Refused, match="denied: no"):

@@ -18,7 +18,7 @@ class Service:
 
 
 @scene(run)
-async def test_a_notice_cordons_the_node_and_evicts_what_budgets_let_go(world: World) -> None:
+async def test_spot_notice_cordons_the_node_and_evicts_within_pdbs(world: World) -> None:
     service, events, protected = Service(), [], {"guarded"}
     world.api.put("nodes", node("spot"))
     for made in (pod("web"), pod("guarded"), pod("logs", owner="DaemonSet")):

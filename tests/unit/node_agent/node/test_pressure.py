@@ -66,5 +66,5 @@ TOLERATION = {"key": "node.kubernetes.io/memory-pressure", "operator": "Exists",
         (pod("a", priority=2_000_000_000), Pressure(disk=True), ""),
     ],
 )
-def test_who_is_not_taken(subject: JsonObject, told: Pressure, refused: str) -> None:
+def test_pod_admission_under_node_pressure(subject: JsonObject, told: Pressure, refused: str) -> None:
     assert pressure.refusal(subject, told) == refused

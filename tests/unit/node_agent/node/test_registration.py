@@ -13,7 +13,7 @@ from tests.unit.node_agent.node_world import NODE, World, make_pod, play
 
 
 @scene(play)
-async def test_a_shortage_is_told_until_it_has_been_over_for_a_while(world: World) -> None:
+async def test_pressure_condition_stays_for_the_transition_period(world: World) -> None:
     assert world.agent is not None
     facts = world.agent.machine.facts
     assert isinstance(facts, HollowFacts)
@@ -51,7 +51,7 @@ async def test_a_node_with_an_agent_is_registered_and_leased(world: World) -> No
 
 
 @scene(play, start=False)
-async def test_a_new_node_is_not_told_again_what_it_was_created_with(world: World) -> None:
+async def test_registration_makes_no_redundant_writes(world: World) -> None:
     world.api.pod_cidr = ""
     world.start()
     await asyncio.sleep(5)
@@ -62,7 +62,7 @@ async def test_a_new_node_is_not_told_again_what_it_was_created_with(world: Worl
 
 
 @scene(play, start=False)
-async def test_a_lease_has_its_node_as_owner_also_when_none_wrote_it_before(world: World) -> None:
+async def test_existing_lease_gets_the_node_as_owner(world: World) -> None:
     world.api.put("leases", {"metadata": {"name": NODE, "namespace": "kube-node-lease"}, "spec": {}})
     world.start()
     await world.until(lambda: (world.api.one("leases", f"kube-node-lease/{NODE}") or {})["spec"])
@@ -84,7 +84,7 @@ async def test_a_lease_is_not_made_while_its_node_is_gone(world: World) -> None:
 
 
 @scene(play)
-async def test_resources_that_others_wrote_into_the_node_stay_and_can_be_had(world: World) -> None:
+async def test_extended_resources_added_by_others_are_kept_and_allocatable(world: World) -> None:
     world.api.change("nodes", NODE, {"status": {"capacity": {"example.com/gpu": "2"}}})
     await world.until(lambda: meta.status(world.api.one("nodes", NODE))["allocatable"].get("example.com/gpu") == "2")
     limits = {"limits": {"example.com/gpu": "2"}}
@@ -107,7 +107,7 @@ async def test_a_ready_node_stays_ready_while_its_agent_starts_again(world: Worl
 
 
 @scene(play)
-async def test_a_reboot_is_told_of_once_also_while_the_status_cannot_be_written(world: World) -> None:
+async def test_reboot_event_is_emitted_once_despite_status_write_failures(world: World) -> None:
     await world.stop()
     world.api.change("nodes", NODE, {"status": {"nodeInfo": {"bootID": "former"}}})
     check, refusals = world.api._check, [unavailable("later")] * 3

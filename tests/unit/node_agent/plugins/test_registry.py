@@ -96,7 +96,7 @@ async def test_a_plugin_is_registered_while_its_socket_is_there(node):
 
 
 @scene(on_a_node)
-async def test_one_that_is_replaced_goes_before_its_successor_comes(node):
+async def test_replaced_plugin_is_deregistered_before_its_successor_registers(node):
     path = await node.serve("a.sock", "old")
     await until(lambda: node.told)
     (await node.serve(".new.sock", "new")).rename(path)
@@ -112,7 +112,7 @@ async def test_one_that_is_replaced_goes_before_its_successor_comes(node):
     ],
 )
 @scene(on_a_node)
-async def test_one_that_is_refused_is_told_why(node, *, type_, versions, words):
+async def test_rejected_plugin_is_notified_of_the_reason(node, *, type_, versions, words):
     await node.serve("a.sock", "a", type_, versions)
     await until(lambda: node.told)
     assert words in node.told[0]
@@ -120,7 +120,7 @@ async def test_one_that_is_refused_is_told_why(node, *, type_, versions, words):
 
 
 @scene(on_a_node)
-async def test_a_failed_registration_is_tried_again_and_one_that_hangs_holds_up_no_other(node):
+async def test_failed_registration_is_retried_and_a_hung_one_blocks_no_other(node):
     node.failures = 2
     await node.serve("0.sock", "hangs")
     await node.serve("a.sock", "a")

@@ -19,7 +19,7 @@ def test_a_running_pod_needs_nothing() -> None:
     assert not (todo.kill_pod or todo.kill or todo.start or todo.create_sandbox)
 
 
-def test_a_second_living_sandbox_means_starting_anew() -> None:
+def test_second_ready_sandbox_recreates_the_pod() -> None:
     shown = seen(container("a", State.RUNNING))
     double = observe([*shown.sandboxes, Sandbox("t", "web", "default", "u", 1, True, 2.0, ("10.244.1.3",))], [], {})
     todo = compute_actions(make_pod(), double, ContainerHealth())

@@ -38,7 +38,7 @@ def test_admission() -> None:
     assert (admit(strict, [], full, None) or ("",))[0] == "SupplementalGroupsPolicyNotSupported"
 
 
-def test_a_request_of_nothing_fits_a_node_that_is_overfull() -> None:
+def test_zero_request_fits_an_overcommitted_node() -> None:
     large = make_pod("large", containers=[sized(requests={"cpu": "2"})])
     modest = make_pod(containers=[sized(requests={"cpu": "0", "memory": "1Mi"})])
     assert admit(modest, [large], {"cpu": "1", "memory": "1Gi"}, None) is None
@@ -79,7 +79,7 @@ async def test_a_node_without_apparmor_refuses_pods_that_ask_for_it(
 
 
 @scene(play)
-async def test_a_label_that_the_agent_has_not_heard_of_yet_refuses_no_pod(world: World) -> None:
+async def test_stale_node_labels_do_not_reject_a_pod(world: World) -> None:
     assert world.agent is not None
     stale = world.agent.registration.node()
     setattr(world.agent.registration, "node", lambda: stale)  # noqa: B010
@@ -89,7 +89,7 @@ async def test_a_label_that_the_agent_has_not_heard_of_yet_refuses_no_pod(world:
 
 
 @scene(play)
-async def test_a_refused_pod_keeps_its_class_and_goes_when_it_is_deleted_while_no_agent_runs(world: World) -> None:
+async def test_rejected_pod_keeps_its_qos_class_and_is_deleted_after_a_restart(world: World) -> None:
     pod = make_pod(containers=[sized(requests={"cpu": "1000000000000"})])
     world.api.put("pods", {**pod, "status": {"phase": "Pending", "qosClass": "Burstable"}})
     await world.until(lambda: world.status("default/web").get("reason") == "OutOfcpu")

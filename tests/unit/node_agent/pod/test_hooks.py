@@ -56,7 +56,7 @@ def answer(world: World, port: int, status: int, asked: list[tuple[int, float]],
 
 @pytest.mark.parametrize("status", [404, 500])
 @scene(play)
-async def test_the_status_that_answers_a_hook_does_not_matter(world: World, *, status: int) -> None:
+async def test_http_hook_ignores_the_response_status(world: World, *, status: int) -> None:
     """Upstream's `runHTTPHandler` fails for a connection that fails, and for nothing else."""
     asked: list[tuple[int, float]] = []
     answer(world, 81, status, asked)
@@ -72,7 +72,7 @@ async def test_the_status_that_answers_a_hook_does_not_matter(world: World, *, s
 
 
 @scene(play)
-async def test_a_hook_that_nobody_answers_fails(world: World) -> None:
+async def test_http_hook_fails_on_connection_refused(world: World) -> None:
     world.api.put("pods", make_pod(containers=[hooked("main", "postStart", 83)]))
     await world.until(lambda: world.events("FailedPostStartHook"))
     await world.until(lambda: world.container("default/web").get("state", {}).get("waiting", {}).get("message"))
@@ -93,7 +93,7 @@ async def test_a_failed_hooks_event_has_neither_its_command_nor_its_output(world
 
 
 @scene(play)
-async def test_a_hook_by_https_is_asked_again_where_the_server_speaks_http(world: World) -> None:
+async def test_https_hook_falls_back_to_http(world: World) -> None:
     """As upstream, which took https for http before 1.25 and tells of it by an event."""
     asked: list[str] = []
 

@@ -8,7 +8,7 @@ from tests.unit.node_agent.node_world import World, make_pod, play
 
 
 @scene(play)
-async def test_a_lagging_api_server_clears_nothing_of_a_pod_that_is_being_made(world: World) -> None:
+async def test_stale_pod_list_does_not_clean_up_a_starting_pod(world: World) -> None:
     """The agent ended before the sandbox was there; the next one's first list does not know the pod yet."""
     world.api.put("pods", make_pod())
     await world.running("default/web")

@@ -34,7 +34,7 @@ def asking(name: str, cpu: str = "", priority: int = 0, *, guaranteed: bool = Fa
         ("1", "5", ["small"]),
     ],
 )
-def test_as_few_go_as_will_do_and_the_better_classes_last(
+def test_preemption_picks_the_fewest_victims_lowest_qos_first(
     cpu: str, room_for_pods: str, wanted: list[str] | None
 ) -> None:
     others = [
@@ -49,7 +49,7 @@ def test_as_few_go_as_will_do_and_the_better_classes_last(
 
 
 @scene(play)
-async def test_a_critical_pod_starts_when_another_has_ended_for_it(world: World) -> None:
+async def test_critical_pod_starts_after_its_victim_terminates(world: World) -> None:
     large = asking("large", "3")
     large["metadata"]["annotations"] = {"fake.argosy.dev/stop-after-s": "20"}
     world.api.put("pods", large)
@@ -70,7 +70,7 @@ async def test_a_critical_pod_starts_when_another_has_ended_for_it(world: World)
 
 
 @scene(play)
-async def test_nobody_goes_for_a_critical_pod_that_could_not_run_anyway(world: World) -> None:
+async def test_no_preemption_for_a_critical_pod_that_cannot_run_anyway(world: World) -> None:
     world.api.put("pods", asking("large", "3"))
     await world.running("default/large")
     elsewhere = asking("elsewhere", "2", CRITICAL)
@@ -82,7 +82,7 @@ async def test_nobody_goes_for_a_critical_pod_that_could_not_run_anyway(world: W
     assert phases == ["Running", "Failed", "Failed"]
 
 
-def test_a_resource_of_the_whole_cluster_is_not_lacking() -> None:
+def test_cluster_level_extended_resource_is_ignored() -> None:
     new = asking("new", "1", CRITICAL)
     new["spec"]["containers"][0]["resources"]["requests"]["example.com/licence"] = "1"
     other = asking("other", "1")

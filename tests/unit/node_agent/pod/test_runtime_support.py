@@ -69,7 +69,7 @@ async def test_a_runtime_without_user_namespaces_runs_no_such_pod(world: World) 
 
 
 @scene(play)
-async def test_mounts_are_read_only_throughout_where_the_runtime_can(world: World) -> None:
+async def test_recursive_read_only_follows_runtime_support(world: World) -> None:
     async def told(name: str, mode: str) -> str:
         world.api.put("pods", reading(name, mode))
         await world.running(f"default/{name}")

@@ -45,7 +45,7 @@ async def shut_down(world: World) -> float:
 
 
 @scene(play)
-async def test_the_node_says_so_and_system_pods_end_last(world: World) -> None:
+async def test_shutdown_is_reported_and_critical_pods_stop_last(world: World) -> None:
     world.api.put("pods", stubborn("web", 5))
     world.api.put("pods", stubborn("dns", 1, priority=CRITICAL))
     await world.running("default/web")
@@ -66,7 +66,7 @@ async def test_the_node_says_so_and_system_pods_end_last(world: World) -> None:
 
 
 @scene(play)
-async def test_what_does_not_end_is_killed_and_nothing_outlasts_the_grace_period(world: World) -> None:
+async def test_pods_are_killed_within_the_shutdown_grace_period(world: World) -> None:
     world.api.put("pods", stubborn("short", 1000, terminationGracePeriodSeconds=3))
     world.api.put("pods", stubborn("long", 1000, terminationGracePeriodSeconds=600))
     world.api.put("pods", stubborn("deleted", 1000, terminationGracePeriodSeconds=600))
@@ -79,7 +79,7 @@ async def test_what_does_not_end_is_killed_and_nothing_outlasts_the_grace_period
 
 
 @scene(play)
-async def test_where_the_whole_cluster_stops_its_pods_run_again(world: World) -> None:
+async def test_pods_run_again_after_a_whole_cluster_stop(world: World) -> None:
     """As after a machine's reboot: nobody could run them meanwhile, and one without a controller would be lost."""
     world.api.put("pods", make_pod("bare"))
     world.api.put("pods", owned(make_pod("web"), "ReplicaSet"))
@@ -108,7 +108,7 @@ def terminated(world: World, name: str) -> None:
 
 
 @scene(play)
-async def test_where_the_cluster_goes_on_others_take_over_at_once(world: World) -> None:
+async def test_shutdown_fails_and_rejects_pods_when_the_cluster_keeps_running(world: World) -> None:
     await world.stop()
     world.start(shutdown_hands_over=True)
     world.api.put("pods", make_pod("bare"))
@@ -144,7 +144,7 @@ def times(agent: NodeAgent) -> list[float]:
 
 
 @scene(play)
-async def test_the_times_of_a_stop_are_metrics_also_of_the_next_agent(world: World, *, tmp_path) -> None:
+async def test_shutdown_time_metrics_survive_a_kubelet_restart(world: World, *, tmp_path) -> None:
     agent = world.agent
     assert agent is not None
     agent.machine = replace(agent.machine, stops=FileStore(str(tmp_path)))

@@ -109,7 +109,7 @@ async def test_a_crashing_container_backs_off_and_keeps_its_last_state(world: Wo
 
 
 @scene(play)
-async def test_a_pod_goes_on_when_its_volume_cannot_be_renewed(world: World) -> None:
+async def test_containers_restart_although_a_volume_refresh_fails(world: World) -> None:
     world.api.put("pods", make_pod(annotations={"fake.argosy.dev/exit-after-s": "5"}))
     await world.running("default/web")
     world.api.change("pods", "default/web", {"metadata": {"annotations": {"fake.argosy.dev/volumes": "stale"}}})
@@ -240,7 +240,7 @@ def hungry(name: str, **more: object) -> JsonObject:
 
 
 @scene(play)
-async def test_a_pod_that_was_deleted_at_once_does_not_keep_its_successor_out(world: World) -> None:
+async def test_force_deleted_pods_resources_do_not_block_admission(world: World) -> None:
     """The scheduler counts objects: it sends the next one as soon as the last one's is gone."""
     world.api.put("pods", hungry("first", annotations={"fake.argosy.dev/stop-after-s": "20"}))
     await world.running("default/first")
@@ -285,7 +285,7 @@ async def test_an_image_change_restarts_the_container(world: World) -> None:
 
 
 @scene(play)
-async def test_a_dead_sandbox_is_made_anew(world: World) -> None:
+async def test_dead_sandbox_is_recreated(world: World) -> None:
     world.api.put("pods", make_pod())
     await world.running("default/web")
     (sandbox,) = await world.runtime.list_sandboxes()

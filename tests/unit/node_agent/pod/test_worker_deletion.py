@@ -34,7 +34,7 @@ async def test_a_pod_that_is_deleted_by_force_ends_at_once(world: World, *, at_f
 
 
 @scene(play)
-async def test_a_shorter_grace_overtakes_a_long_one(world: World) -> None:
+async def test_shorter_grace_period_overrides_a_longer_one(world: World) -> None:
     world.api.put("pods", make_pod(annotations=STUBBORN))
     await world.running("default/web")
     await world.delete("web", grace_s=600)
@@ -55,7 +55,7 @@ async def test_a_forced_pod_that_a_finalizer_holds_ends_at_once(world: World) ->
 
 
 @scene(play)
-async def test_an_object_that_goes_unseen_leaves_a_pod_its_time(world: World) -> None:
+async def test_deletion_missed_by_the_watch_keeps_the_grace_period(world: World) -> None:
     """While the watch is away, as upstream: nobody said that it has to hurry."""
     world.api.put("pods", make_pod(annotations=STUBBORN, terminationGracePeriodSeconds=20))
     await world.running("default/web")
@@ -67,7 +67,9 @@ async def test_an_object_that_goes_unseen_leaves_a_pod_its_time(world: World) ->
 
 
 @scene(play)
-async def test_what_an_agent_lets_go_is_ended_once(world: World, *, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_kubelets_own_final_delete_does_not_kill_the_pod_twice(
+    world: World, *, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """That its object has no time left now is the agent's own doing, though it hears of that before the answer."""
     pod = make_pod()
     pod["metadata"]["finalizers"] = ["example.com/hold"]

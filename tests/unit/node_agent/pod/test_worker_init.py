@@ -82,7 +82,7 @@ async def test_an_init_container_that_was_created_and_not_started_is_started(wor
 
 @pytest.mark.parametrize("told", ["running", "waiting", "terminated"])
 @scene(play)
-async def test_an_init_container_that_is_gone_has_completed_once_the_others_run(world: World, *, told: str) -> None:
+async def test_removed_init_container_counts_as_completed_once_others_run(world: World, *, told: str) -> None:
     """Somebody cleared dead containers away, and the API server last heard `told` of this one."""
     world.api.put("pods", make_pod(initContainers=[INIT], restartPolicy="Never", annotations=notes()))
     await world.running(WEB)

@@ -11,7 +11,7 @@ from tests.unit.node_agent.node_world import World, make_pod, play
 
 @pytest.mark.parametrize("after_s", [0.05, 0.105, 0.13])
 @scene(play)
-async def test_a_pod_that_goes_while_it_starts_lets_the_runtime_finish(world: World, *, after_s: float) -> None:
+async def test_deleting_a_starting_pod_does_not_cancel_runtime_calls(world: World, *, after_s: float) -> None:
     """While its sandbox is made, its container created, or started: nothing is cut off, everything is cleared."""
     world.api.put("pods", make_pod(annotations={"fake.argosy.dev/stop-after-s": "1"}))
     await asyncio.sleep(after_s)
@@ -30,7 +30,7 @@ async def test_a_pod_that_goes_while_it_starts_lets_the_runtime_finish(world: Wo
 
 @pytest.mark.parametrize(("after_s", "exit_codes"), [(0.05, (137, 137)), (0.105, (143, 137)), (0.16, (143, 143))])
 @scene(play)
-async def test_no_container_of_a_pod_that_went_while_it_started_waits(
+async def test_containers_of_a_pod_deleted_during_start_are_all_terminated(
     world: World, *, after_s: float, exit_codes: tuple[int, int]
 ) -> None:
     """What was created is started and gets its SIGTERM; what never was has upstream's `ContainerStatusUnknown`."""
@@ -49,7 +49,7 @@ async def test_no_container_of_a_pod_that_went_while_it_started_waits(
 
 
 @scene(play)
-async def test_containers_whose_turn_had_not_come_still_wait_when_their_pod_went(world: World) -> None:
+async def test_containers_after_an_unfinished_init_stay_waiting_on_deletion(world: World) -> None:
     pod = make_pod(initContainers=[{"name": name, "image": "busybox:1"} for name in ("one", "two")])
     pod["metadata"]["finalizers"] = ["example.com/hold"]
     world.api.put("pods", pod)
@@ -62,7 +62,7 @@ async def test_containers_whose_turn_had_not_come_still_wait_when_their_pod_went
 
 
 @scene(play)
-async def test_a_pull_goes_on_when_its_pod_goes_and_does_not_hold_it_up(world: World) -> None:
+async def test_image_pull_continues_and_does_not_block_pod_deletion(world: World) -> None:
     world.runtime.times = FakeTimes(pull_s=100.0)
     world.api.put("pods", make_pod(containers=[{"name": "main", "image": "large:1"}]))
     await world.until(lambda: world.events("Pulling"))
@@ -76,7 +76,7 @@ async def test_a_pull_goes_on_when_its_pod_goes_and_does_not_hold_it_up(world: W
 
 
 @scene(play)
-async def test_an_agent_that_ends_lets_the_runtime_finish(world: World) -> None:
+async def test_kubelet_exit_does_not_cancel_runtime_calls(world: World) -> None:
     world.api.put("pods", make_pod())
     await asyncio.sleep(0.13)
     await world.stop()

@@ -57,7 +57,7 @@ async def made(world: World) -> int:
 
 @pytest.mark.parametrize("lie", LIES)
 @scene(play)
-async def test_what_a_runtime_says_wrongly_costs_little(world: World, *, lie: str) -> None:
+async def test_inconsistent_runtime_causes_bounded_retries(world: World, *, lie: str) -> None:
     real = {name: getattr(world.runtime, name) for name in LIES[lie]}
     for name, wrap in LIES[lie].items():
         setattr(world.runtime, name, wrap(real[name]))
@@ -69,7 +69,7 @@ async def test_what_a_runtime_says_wrongly_costs_little(world: World, *, lie: st
 
 
 @scene(play)
-async def test_sandboxes_that_die_at_once_are_made_ever_more_slowly(world: World) -> None:
+async def test_sandboxes_that_die_at_once_are_recreated_with_backoff(world: World) -> None:
     run = world.runtime.run_sandbox
 
     async def run_and_die(config: SandboxConfig) -> str:

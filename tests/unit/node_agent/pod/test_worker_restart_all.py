@@ -42,7 +42,7 @@ async def begun(world: World) -> None:
 
 
 @scene(play)
-async def test_one_exit_begins_all_containers_anew(world: World) -> None:
+async def test_matching_exit_code_restarts_all_containers(world: World) -> None:
     """On by default in 1.36; conditions and messages are those of `GenerateAllContainersRestartingCondition`."""
     world.api.put("pods", ruled())
     await begun(world)
@@ -78,7 +78,7 @@ async def test_another_exit_code_ends_the_pod_as_its_policy_says(world: World) -
 
 
 @scene(play)
-async def test_a_sidecar_may_begin_all_anew(world: World) -> None:
+async def test_sidecar_can_restart_all_containers(world: World) -> None:
     side = {"name": "side", "image": "busybox:1", "restartPolicy": "Always", "restartPolicyRules": [RULE]}
     world.api.put("pods", make_pod(initContainers=[side], restartPolicy="Never"))
     await world.running("default/web")
@@ -89,7 +89,7 @@ async def test_a_sidecar_may_begin_all_anew(world: World) -> None:
 
 
 @scene(play)
-async def test_beginning_anew_again_and_again_backs_off(world: World) -> None:
+async def test_repeated_restart_all_backs_off(world: World) -> None:
     pod = ruled()
     pod["metadata"]["annotations"] |= {
         "fake.argosy.dev/exit-after-s.main": "1",
@@ -104,7 +104,7 @@ async def test_beginning_anew_again_and_again_backs_off(world: World) -> None:
 
 @pytest.mark.parametrize("after_s", [0.0, 0.1, 1.0, 1.99, 2.0, 2.05, 2.2])
 @scene(play)
-async def test_an_agent_that_ends_half_way_leaves_it_to_the_next(world: World, *, after_s: float) -> None:
+async def test_interrupted_restart_all_is_finished_after_a_kubelet_restart(world: World, *, after_s: float) -> None:
     """Containers have two seconds to end."""
     pod = ruled()
     pod["metadata"]["annotations"]["fake.argosy.dev/stop-after-s"] = "5"

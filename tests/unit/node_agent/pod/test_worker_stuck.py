@@ -9,7 +9,7 @@ from tests.unit.node_agent.node_world import World, make_pod, play
 
 
 @scene(play)
-async def test_what_cannot_be_killed_holds_up_no_pod_and_is_cleared_later(world: World) -> None:
+async def test_unkillable_cgroup_does_not_block_deletion_and_is_cleaned_later(world: World) -> None:
     assert world.agent is not None
     groups, stuck, cleared = world.agent.machine.cgroups, True, []
 
@@ -106,7 +106,7 @@ async def test_a_pod_stays_while_one_of_its_processes_lives(world: World) -> Non
 
 
 @scene(play)
-async def test_a_runtime_that_is_away_is_told_of_once(world: World) -> None:
+async def test_runtime_outage_emits_one_event(world: World) -> None:
     world.runtime.is_up = False
     world.api.put("pods", make_pod())
     await asyncio.sleep(100)

@@ -20,7 +20,7 @@ def test_dns_by_policy() -> None:
     )
 
 
-def test_search_domains_are_as_many_as_resolvers_take() -> None:
+def test_search_domains_are_truncated_to_resolver_limits() -> None:
     def searches(*domains: str) -> tuple[str, ...]:
         pod = make_pod(dnsPolicy="None", dnsConfig={"nameservers": ["1.1.1.1"], "searches": list(domains)})
         return tuple(dns.pod_dns(pod, Dns(), (), "cluster.local")[0].searches)
@@ -32,7 +32,7 @@ def test_search_domains_are_as_many_as_resolvers_take() -> None:
     assert dns.parse_resolv_conf("search a.b. .\n").searches == ("a.b",)
 
 
-def test_what_a_resolver_does_not_take_is_told() -> None:
+def test_exceeding_resolver_limits_gives_upstreams_warnings() -> None:
     """The words are upstream's (pkg/kubelet/network/dns/dns.go)."""
     node = Dns(("9.9.9.9",), tuple(f"d{number}.example" for number in range(30)))
     found, omitted = dns.pod_dns(make_pod(), node, ("10.96.0.10",), "cluster.local")
@@ -62,12 +62,12 @@ def test_hosts_and_hostnames() -> None:
     assert "10.244.1.2\tother.example\n" in dns.hosts_file(renamed, ("10.244.1.2",), "cluster.local", "")
 
 
-def test_the_options_of_a_nodes_lines_add_up() -> None:
+def test_resolv_conf_options_lines_are_merged() -> None:
     node = dns.parse_resolv_conf("options ndots:1 edns0\noptions trust-ad ndots:2\n")
     assert node.options == ("ndots:2", "edns0", "trust-ad")
 
 
-def test_the_root_is_no_search_domain_to_inherit() -> None:
+def test_root_search_domain_is_not_inherited() -> None:
     """systemd-resolved writes `search .` where there is none; after other domains it breaks lookups of musl."""
     node = dns.parse_resolv_conf("search old.example\nsearch .\n")
     found, _ = dns.pod_dns(make_pod(), node, ("10.96.0.10",), "cluster.local")

@@ -98,7 +98,7 @@ def test_service_links_can_be_turned_off_but_for_the_api() -> None:
         ({"fieldRef": {"fieldPath": "spec.secret"}}, "unsupported fieldPath: spec.secret"),
     ],
 )
-def test_what_cannot_be_resolved_is_said(source: JsonObject, message: str) -> None:
+def test_unresolvable_variable_raises_a_config_error(source: JsonObject, message: str) -> None:
     objects = {("configmaps", "cfg"): {"metadata": {"name": "cfg"}, "data": {}}}
     with pytest.raises(ConfigError) as caught:
         variables({"name": "main", "env": [{"name": "A", "valueFrom": source}]}, objects)

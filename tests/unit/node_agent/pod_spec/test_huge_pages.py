@@ -17,7 +17,7 @@ from tests.unit.node_agent.node_world import NODE, World, play
 MIB = 1 << 20
 
 
-def test_limits_are_the_containers_own_or_the_pods_or_nothing() -> None:
+def test_container_limit_falls_back_to_the_pod_limit_then_zero() -> None:
     node = {"memory": "1Gi", "hugepages-2Mi": "64Mi", "hugepages-1Gi": "1Gi", "hugepages-32Mi": "0"}
     asking, other = box(pages="4Mi"), box("other")
     pod = pod_of("a", asking, other, box("third", pages="2Mi"))
@@ -56,7 +56,7 @@ def test_allocatable_is_less_reservations_and_the_nodes_share_of_huge_pages() ->
         allocatable(node_cpus=2, kube_reserved=("cpu=2",))
 
 
-def test_the_node_follows_its_pools() -> None:
+def test_node_capacity_follows_huge_page_pools() -> None:
     async def scene(world: World) -> None:
         def offered() -> dict[str, str]:
             status = meta.status(world.api.one("nodes", NODE) or {})

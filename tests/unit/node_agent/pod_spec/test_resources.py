@@ -26,7 +26,7 @@ def test_cgroup_values() -> None:
     assert resources.oom_score(make_pod(), {"name": "main"}, 1 << 30) == 1000
 
 
-def test_a_container_without_limits_has_its_pods() -> None:
+def test_container_without_limits_inherits_pod_level_limits() -> None:
     """Upstream's `getMemoryLimit`, `getCPULimit`; JVM and Go size themselves by the container's group."""
     own = {"limits": {"cpu": "1", "memory": "512Mi"}, "requests": {"cpu": "500m", "memory": "256Mi"}}
     bare, limited = {"name": "bare"}, sized(limits={"memory": "64Mi"})
@@ -38,7 +38,7 @@ def test_a_container_without_limits_has_its_pods() -> None:
     assert resource_value(pod, {"resource": "limits.cpu"}, "main", {"cpu": "4"}) == "1"
 
 
-def test_the_order_in_which_processes_are_killed() -> None:
+def test_oom_score_adjustments() -> None:
     """Upstream's `GetContainerOOMScoreAdjust`, with a node of 1000 MiB."""
     node = 1000 << 20
     small, large = sized(requests={"memory": "100Mi"}), {**sized(requests={"memory": "300Mi"}), "name": "large"}

@@ -100,7 +100,7 @@ def test_forbidden_users_and_refused_fields(context: JsonObject, image: Image, m
     assert message in str(caught.value)
 
 
-def test_an_apparmor_annotation_counts_between_the_containers_field_and_the_pods() -> None:
+def test_apparmor_precedence_is_container_then_annotation_then_pod() -> None:
     notes = {"container.apparmor.security.beta.kubernetes.io/main": "localhost/mine"}
     pod = make_pod(annotations=notes, securityContext={"appArmorProfile": {"type": "RuntimeDefault"}})
     own = {"name": "main", "securityContext": {"appArmorProfile": {"type": "Unconfined"}}}
@@ -112,7 +112,7 @@ def test_an_apparmor_annotation_counts_between_the_containers_field_and_the_pods
     ]
 
 
-def test_what_tells_of_the_machines_power_use_is_masked() -> None:
+def test_powercap_is_masked() -> None:
     masked = container_security(make_pod(), {"name": "main"}, Image("i", (), (), 1)).masked_paths
     assert "/sys/devices/virtual/powercap" in masked
 
@@ -124,7 +124,7 @@ def test_a_seccomp_profile_of_the_node_needs_a_name() -> None:
         container_security(pod, {"name": "main"}, Image("i", (), (), 1))
 
 
-def test_what_only_this_machine_has_is_masked_too_unless_nothing_is() -> None:
+def test_machine_specific_paths_are_masked_unless_privileged() -> None:
     own, image = "/sys/devices/system/cpu/cpu0/thermal_throttle", Image("i", (), (), 1)
     assert {own, "/proc/kcore"} <= set(container_security(make_pod(), {"name": "main"}, image, [own]).masked_paths)
     privileged = {"name": "main", "securityContext": {"privileged": True}}

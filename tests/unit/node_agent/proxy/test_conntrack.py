@@ -23,7 +23,7 @@ def test_udp_cleanup_names_gone_endpoints_and_fresh_services() -> None:
     assert conntrack.deletions(tcp, ()) == []
 
 
-def test_tcp_cleanup_names_addresses_from_outside_that_are_new() -> None:
+def test_tcp_cleanup_covers_new_external_addresses() -> None:
     plain, external = build(example(node_port=True), [ready(1)]), build(example(external_ip=True), [])
     assert conntrack.deletions((), plain) == [], "nobody routes a cluster IP here"
     assert conntrack.deletions(plain, external) == conntrack.deletions((), external)
@@ -42,6 +42,6 @@ def test_udp_flows_stay_with_an_endpoint_for_as_long_as_it_serves() -> None:
     assert entry[-4:] == ("--dst-nat", "10.244.1.2", "--reply-port-src", "8080")
 
 
-def test_a_further_address_leaves_udp_flows_to_the_others_alone() -> None:
+def test_new_external_ip_does_not_flush_other_udp_flows() -> None:
     before, after = (build(example(protocol="UDP", external_ip=has), [ready(1)]) for has in (False, True))
     assert [entry[5:] for entry in conntrack.deletions(before, after)] == [("--orig-dst", EXTERNAL, "--dport", "80")]

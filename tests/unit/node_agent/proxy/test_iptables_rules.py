@@ -285,7 +285,7 @@ def apply(tables: dict[str, dict[str, list[str]]], text: str) -> None:
         max_size=8,
     )
 )
-def test_changes_one_by_one_end_where_a_full_sync_ends(steps: list[tuple[str, Any, Any]]) -> None:
+def test_incremental_syncs_equal_a_full_sync(steps: list[tuple[str, Any, Any]]) -> None:
     frame = iptables_rules.frame("IPv4", NODE)
     state: dict[str, iptables_rules.Fragment] = {}
     tables: dict[str, dict[str, list[str]]] = {"nat": {}, "filter": {}}
@@ -308,7 +308,7 @@ def test_changes_one_by_one_end_where_a_full_sync_ends(steps: list[tuple[str, An
         assert tables[chain[0]][chain[1]][-1].endswith("-j KUBE-NODEPORTS"), "NodePorts come last"
 
 
-def test_one_change_writes_only_itself() -> None:
+def test_one_change_writes_only_the_affected_chains() -> None:
     before = iptables_rules.fragment(build(example(), [ready(1), ready(2)]), NODE)
     after = iptables_rules.fragment(build(example(), [ready(1), ready(3)]), NODE)
     text = iptables_restore.change([(before, after)])

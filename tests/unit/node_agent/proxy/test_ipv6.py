@@ -73,7 +73,7 @@ def pods(lan: Lan) -> list[str]:
 
 @pytest.mark.root
 @pytest.mark.parametrize("mode", [Iptables, Nftables])
-def test_the_kernel_does_what_a_service_says(lan: Lan, pods: list[str], mode: type[Iptables | Nftables]) -> None:
+def test_ipv6_service_rules_work_in_the_kernel(lan: Lan, pods: list[str], mode: type[Iptables | Nftables]) -> None:
     applier, first = mode("IPv6", lan.enter), ports(PODS[:1])
 
     def change(found: tuple[ServicePort, ...]) -> None:
@@ -115,7 +115,7 @@ def test_the_kernel_does_what_a_service_says(lan: Lan, pods: list[str], mode: ty
 
 @pytest.mark.root
 @pytest.mark.usefixtures("pods")
-def test_a_load_balancers_address_is_held_told_of_and_never_the_nodes_own(lan: Lan) -> None:
+def test_load_balancer_ip_is_assigned_announced_and_never_a_source(lan: Lan) -> None:
     held = "fd31::200"
     addresses = LanAddresses(NODE_IP, lambda line, text: run([*lan.enter, *line], text))
     assert not inside(lan.client, lambda: floating.is_taken("eth0", held))
@@ -132,7 +132,7 @@ def test_a_load_balancers_address_is_held_told_of_and_never_the_nodes_own(lan: L
     assert asyncio.run(addresses.assigned_addresses()) == {"172.31.0.200"}
 
 
-def test_a_family_that_fails_is_a_failure_and_the_other_is_written() -> None:
+def test_failure_in_one_family_is_raised_and_the_other_is_written() -> None:
     written: list[str] = []
 
     class Noting(Nftables):

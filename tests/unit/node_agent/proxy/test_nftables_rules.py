@@ -96,7 +96,7 @@ shapes = st.tuples(st.integers(-1, 4), st.integers(0, 3), *[st.booleans()] * 4)
 
 
 @given(st.lists(st.dictionaries(st.sampled_from("abc"), shapes, min_size=1, max_size=3), max_size=6))
-def test_changes_one_by_one_end_where_a_full_sync_ends(steps: list[dict[str, Any]]) -> None:
+def test_incremental_syncs_equal_a_full_sync(steps: list[dict[str, Any]]) -> None:
     held, table = nftables_rules.ServiceTableState("IPv4"), Table()
     state: dict[str, nftables_rules.Piece] = {}
     for step in steps:

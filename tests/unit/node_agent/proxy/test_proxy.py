@@ -192,7 +192,7 @@ async def test_rules_that_cannot_be_written_are_reported_until_they_can(
 
 
 @scene(real_time)
-async def test_a_service_that_makes_no_sense_does_not_stop_others(*, api: Any) -> None:
+async def test_malformed_service_does_not_block_others(*, api: Any) -> None:
     services, slices = api.resource("", "v1", "services"), api.resource("d", "v1", "endpointslices")
     services.put(service("odd", "10.96.0.2", ports=[7, {"port": "x"}]))
     services.put(service("web", "10.96.0.1"))
@@ -203,7 +203,7 @@ async def test_a_service_that_makes_no_sense_does_not_stop_others(*, api: Any) -
 
 
 @scene(real_time)
-async def test_udp_changes_forget_flows(*, api: Any) -> None:
+async def test_udp_changes_clear_conntrack_entries(*, api: Any) -> None:
     services, slices = api.resource("", "v1", "services"), api.resource("d", "v1", "endpointslices")
     services.put(service("dns", "10.96.0.10", ports=[{"port": 53, "protocol": "UDP"}]))
     slices.put(piece("dns", "10.244.1.1", protocol="UDP"))
@@ -222,7 +222,7 @@ async def test_udp_changes_forget_flows(*, api: Any) -> None:
 
 
 @scene(real_time)
-async def test_health_check_port_tells_of_local_endpoints(*, api: Any) -> None:
+async def test_health_check_port_reports_local_endpoints(*, api: Any) -> None:
     checks = HealthChecks("127.0.0.1")
 
     async def ask(port: int) -> bytes:
@@ -319,7 +319,7 @@ async def test_in_a_kernel_the_vip_follows_the_slices(*, api: Any, lan: Any) -> 
 
 
 @scene(real_time)
-async def test_the_ranges_of_cluster_ips_are_followed(*, api: Any) -> None:
+async def test_service_cidrs_are_followed(*, api: Any) -> None:
     ranges = api.resource("networking.k8s.io", "v1", "servicecidrs")
     ranges.put({"metadata": {"name": "kubernetes"}, "spec": {"cidrs": ["10.96.0.0/16"]}})
     recorder = Recorder()
@@ -333,7 +333,7 @@ async def test_the_ranges_of_cluster_ips_are_followed(*, api: Any) -> None:
 
 
 @scene(real_time)
-async def test_a_node_that_is_made_anew_with_another_range_gets_rules_for_that(*, api: Any) -> None:
+async def test_recreated_node_gets_rules_for_its_new_pod_cidr(*, api: Any) -> None:
     nodes, recorder = api.resource("", "v1", "nodes"), Recorder()
     nodes.put({**NODE, "spec": {"podCIDRs": ["10.244.1.0/24"]}})
     async with running(api, recorder):
@@ -344,7 +344,7 @@ async def test_a_node_that_is_made_anew_with_another_range_gets_rules_for_that(*
 
 
 @scene(real_time)
-async def test_only_a_small_cluster_is_written_anew_from_time_to_time(*, api: Any) -> None:
+async def test_periodic_full_sync_runs_only_in_small_clusters(*, api: Any) -> None:
     recorder = Recorder()
     api.resource("", "v1", "services").put(service("web", "10.96.0.1"))
     async with running(api, recorder, replace(CONFIG, full_sync_period_s=0.0)):

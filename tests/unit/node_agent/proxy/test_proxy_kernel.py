@@ -178,7 +178,7 @@ def test_a_connection_that_began_before_its_address_had_rules_arrives(
     assert [answer.split(" ")[0] for answer in answers] == [PODS[0]]
 
 
-def test_without_endpoints_it_is_refused_until_there_is_one(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
+def test_service_without_endpoints_refuses_connections(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
     kernel.all(ports(()))
     for namespace, address, port in (
         (lan.node, VIP, 80),
@@ -196,7 +196,7 @@ def test_without_endpoints_it_is_refused_until_there_is_one(lan: Any, kernel: Ke
     assert VIP not in left and "KUBE-SEP" not in left and PODS[0] not in left
 
 
-def test_what_no_service_has_never_leaves_the_cluster(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
+def test_unused_cluster_ips_are_not_routed_out_of_the_cluster(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
     """Behind the node's default route somebody has addresses of the services' range."""
     unused = "10.96.0.99"
     for address in (VIP, unused):
@@ -376,7 +376,9 @@ def test_udp_flows_of_a_node_port_move_on_also_when_only_the_port_changes(
         before = after
 
 
-def test_local_policies_are_apart(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
+def test_internal_and_external_traffic_policies_are_independent(
+    lan: Any, kernel: Kernel, pods: dict[str, str]
+) -> None:
     """internalTrafficPolicy is for the cluster address only, externalTrafficPolicy for all others."""
     kernel.all(ports(PODS, node_name="node-2", internalTrafficPolicy="Local"))
     with pytest.raises(TimeoutError):
@@ -387,7 +389,7 @@ def test_local_policies_are_apart(lan: Any, kernel: Kernel, pods: dict[str, str]
     assert lan.ask(lan.client, NODE_IP, 30080)[1] == CLIENT_IP
 
 
-def test_any_number_of_flows_is_forgotten_and_no_others(lan: Any) -> None:
+def test_conntrack_cleanup_deletes_all_matching_flows_and_no_others(lan: Any) -> None:
     for number in (1, 2):
         flow = (
             "-s",
@@ -414,7 +416,7 @@ def test_invalid_packets_are_dropped_unless_the_kernel_is_liberal(lan: Any) -> N
         assert ("--ctstate INVALID -j DROP" in lan.run("iptables-nft-save")) == drops
 
 
-def test_a_load_balancer_goes_before_a_host_port_of_its_node(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
+def test_load_balancer_ip_takes_precedence_over_a_host_port(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
     """The node holds the address as its own, and the CNI's portmap takes the port of all its own addresses."""
     lan.run("ip", "addr", "add", "192.0.2.9/32", "dev", "lo")
     kernel.all(ports(PODS[:1], status={"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}))

@@ -26,7 +26,7 @@ def sync(metrics, *, all_of_it=True):
 
 
 @scene(real_time)
-async def test_a_proxy_is_well_while_no_change_waits_too_long():
+async def test_proxy_is_healthy_while_no_change_waits_too_long():
     clock = HandClock()
     metrics = ProxyMetrics(clock, ("IPv4",))
     asked = status(clock, metrics)
@@ -45,7 +45,7 @@ async def test_a_proxy_is_well_while_no_change_waits_too_long():
 
 
 @scene(real_time)
-async def test_a_node_that_leaves_is_not_for_load_balancers():
+async def test_leaving_node_fails_healthz_but_not_livez():
     clock = HandClock()
     metrics = ProxyMetrics(clock, ("IPv4",))
     sync(metrics)
@@ -56,7 +56,7 @@ async def test_a_node_that_leaves_is_not_for_load_balancers():
 
 
 @scene(real_time)
-async def test_metrics_say_how_long_changes_waited_and_not_those_before_the_start():
+async def test_programming_latency_excludes_changes_from_before_the_start():
     clock = HandClock()
     metrics = ProxyMetrics(clock, ("IPv4",))
     metrics.slice_changed(endpoint_slice(rfc3339(clock.now() - 100), "old"))

@@ -26,7 +26,7 @@ def test_headless_external_name_and_other_proxies_are_left_alone() -> None:
         assert service_ports.service_ports(service, [], NODE, "IPv4") == ()
 
 
-def test_hints_keep_traffic_near_only_when_complete() -> None:
+def test_topology_hints_are_used_only_when_complete() -> None:
     node = replace(NODE, zone="z1")
     near = service_ports.Candidate(service_ports.Endpoint("10.0.0.1", 80), True, False, zones=("z1",))
     far = service_ports.Candidate(service_ports.Endpoint("10.0.0.2", 80), True, False, zones=("z2",))
@@ -52,7 +52,7 @@ def port_of(*endpoints: Any, annotations: Any = None, mode: str = "VIP", **spec:
     return port
 
 
-def test_the_address_of_a_proxying_load_balancer_is_left_to_it() -> None:
+def test_load_balancer_ip_with_proxy_mode_gets_no_rules() -> None:
     assert port_of(mode="VIP").load_balancer_ips == (BALANCER,)
     assert port_of(mode="Proxy").load_balancer_ips == ()
 
@@ -72,7 +72,7 @@ def test_source_ranges_by_annotation_hold_for_our_own_load_balancer() -> None:
 
 
 @pytest.mark.parametrize("order", [1, -1])
-def test_an_address_that_a_new_pod_took_over_is_the_new_pods(order: int) -> None:
+def test_reused_endpoint_ip_uses_the_new_pods_conditions(order: int) -> None:
     old = {"ready": False, "serving": True, "terminating": True}
     assert port_of(*[old, {"ready": False, "serving": False}][::order]).cluster_endpoints == ()
     assert port_of(*[old, {"ready": True}][::order], externalTrafficPolicy="Local").ready_here == ("10.244.3.2",)

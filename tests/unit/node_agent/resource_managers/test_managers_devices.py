@@ -36,7 +36,7 @@ async def restart_container(world: Managed, pod: str) -> None:
     await world.until(lambda: world.container_id(pod) != before)
 
 
-def test_a_container_gets_what_the_plug_in_answers(tmp_path: Path) -> None:
+def test_container_gets_the_device_plugins_allocation(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         plugin = await world.plugin()
         equipment = plugin.equipment
@@ -59,7 +59,7 @@ def test_a_container_gets_what_the_plug_in_answers(tmp_path: Path) -> None:
     managed(tmp_path, scene)
 
 
-def test_no_device_is_given_twice_and_each_comes_back(tmp_path: Path) -> None:
+def test_devices_are_never_double_allocated_and_are_released(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         plugin = await world.plugin()
         plugin.allocate_s = 1.0
@@ -91,7 +91,7 @@ def test_init_containers_pass_devices_on_and_sidecars_keep_theirs(tmp_path: Path
     managed(tmp_path, scene)
 
 
-def test_optional_calls(tmp_path: Path) -> None:
+def test_preferred_allocation_and_pre_start_calls(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         plugin = await world.plugin(pre_start_required=True, get_preferred_allocation_available=True)
         plugin.failing = {"PreStartContainer"}
@@ -145,7 +145,7 @@ def test_devices_are_allocated_only_by_a_registered_plug_in_with_healthy_ones(tm
     managed(tmp_path, scene)
 
 
-def test_a_resource_whose_plug_in_stays_away_is_left_to_others(tmp_path: Path) -> None:
+def test_resource_of_a_missing_plugin_can_be_managed_by_others(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         plugin = await world.plugin()
         plugin.failing = {"ListAndWatch"}
@@ -161,7 +161,7 @@ def test_a_resource_whose_plug_in_stays_away_is_left_to_others(tmp_path: Path) -
     managed(tmp_path, scene)
 
 
-def test_a_plug_in_that_takes_over_is_not_lost_with_the_one_before_it(tmp_path: Path) -> None:
+def test_replacement_plugin_survives_its_predecessors_exit(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         old, new = await world.plugin(), world.new_plugin((), (), ())
         new.socket += ".new"
@@ -178,7 +178,7 @@ def test_a_plug_in_that_takes_over_is_not_lost_with_the_one_before_it(tmp_path: 
     managed(tmp_path, scene)
 
 
-def test_what_cannot_register_is_told_why(tmp_path: Path) -> None:
+def test_invalid_plugin_registration_is_rejected_with_a_reason(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         with pytest.raises(RpcError, match='requested API version "v1alpha" is not supported'):
             await world.new_plugin(resource="example.com/old").start("v1alpha")
@@ -219,7 +219,7 @@ def test_a_pod_keeps_its_devices_when_agent_container_and_plug_in_restart(tmp_pa
     managed(tmp_path, scene)
 
 
-def test_a_pod_that_is_judged_again_keeps_what_it_has(tmp_path: Path) -> None:
+def test_readmitted_pod_keeps_its_devices(tmp_path: Path) -> None:
     """A static one is by each agent, and any whose status was not written in time."""
 
     async def scene(world: Managed) -> None:
@@ -235,7 +235,7 @@ def test_a_pod_that_is_judged_again_keeps_what_it_has(tmp_path: Path) -> None:
     managed(tmp_path, scene)
 
 
-def test_after_the_nodes_restart_devices_are_allocated_anew_or_their_pod_fails(tmp_path: Path) -> None:
+def test_node_restart_reallocates_devices_or_fails_the_pod(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         plugin = await world.plugin()
         for name in ("a", "b"):
@@ -258,7 +258,7 @@ def test_after_the_nodes_restart_devices_are_allocated_anew_or_their_pod_fails(t
     managed(tmp_path, scene)
 
 
-def test_a_resource_that_a_claim_stands_for_is_not_the_plug_ins(tmp_path: Path) -> None:
+def test_dra_backed_extended_resource_skips_the_device_plugin(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         plugin = await world.plugin()
         await world.stop()

@@ -84,7 +84,7 @@ def test_options_of_the_cpu_manager(tmp_path: Path) -> None:
     managed(tmp_path, scene, cpu_manager_policy="static", reserved_cpus="0,4", cpu_manager_policy_options=options)
 
 
-def test_cpus_that_the_runtime_did_not_set_are_set_later(tmp_path: Path) -> None:
+def test_failed_cpuset_update_is_retried(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         await world.run(make_pod("plain"))
         world.runtime.refuse_update = "not now"
@@ -95,7 +95,7 @@ def test_cpus_that_the_runtime_did_not_set_are_set_later(tmp_path: Path) -> None
     managed(tmp_path, scene, **STATIC_CPUS)
 
 
-def test_a_new_agent_knows_what_was_given_out(tmp_path: Path) -> None:
+def test_assignments_survive_a_kubelet_restart(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         for name in ("deleted", "a"):
             await world.run(pod_of(name, box(cpu=2, memory="6Gi")))
@@ -109,7 +109,7 @@ def test_a_new_agent_knows_what_was_given_out(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("damage", ["", "[1]", '{"entries": {"a": {"main": 5}}}'])
-def test_with_a_damaged_file_the_node_goes_on_and_serves_containers_anew(tmp_path: Path, damage: str) -> None:
+def test_corrupt_checkpoint_leads_to_new_assignments(tmp_path: Path, damage: str) -> None:
     async def scene(world: Managed) -> None:
         await world.run(pod_of("a", box(cpu=2)))
         before = world.container_id("a")
@@ -123,7 +123,7 @@ def test_with_a_damaged_file_the_node_goes_on_and_serves_containers_anew(tmp_pat
     managed(tmp_path, scene, **STATIC_CPUS, **STATIC_MEMORY)
 
 
-def test_what_is_pinned_cannot_be_resized(tmp_path: Path) -> None:
+def test_pod_with_exclusive_cpus_cannot_be_resized(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         await world.run(pod_of("a", box(cpu=2)))
         world.api.change("pods", "default/a", {"spec": {"containers": [box(cpu=2, memory="200Mi")]}})
@@ -138,7 +138,7 @@ def test_what_is_pinned_cannot_be_resized(tmp_path: Path) -> None:
     managed(tmp_path, scene, **STATIC_CPUS)
 
 
-def test_memory_is_of_as_few_nodes_as_can_be_and_groups_do_not_overlap(tmp_path: Path) -> None:
+def test_memory_uses_the_fewest_numa_nodes_and_groups_do_not_overlap(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         await world.run(make_pod("plain"))
         await world.run(pod_of("a", box(memory="6Gi"), initContainers=[box("init", memory="9Gi")]))
@@ -156,7 +156,7 @@ def test_memory_is_of_as_few_nodes_as_can_be_and_groups_do_not_overlap(tmp_path:
 
 
 @pytest.mark.parametrize("policy", ["best-effort", "restricted", "single-numa-node"])
-def test_cpus_and_memory_are_where_the_device_is(tmp_path: Path, policy: str) -> None:
+def test_cpus_and_memory_are_aligned_with_the_device(tmp_path: Path, policy: str) -> None:
     async def scene(world: Managed) -> None:
         await world.plugin([1], [1])
         await world.run(pod_of("a", box(cpu=6, gpu=1)))

@@ -25,7 +25,7 @@ class OneClaim(Claims):
         return [PreparedClaim("nic", "default", [device])] if container["name"] == "side" else []
 
 
-def test_it_tells_what_active_pods_have_and_what_there_is(tmp_path: Path) -> None:
+def test_pod_resources_api_lists_assigned_and_allocatable_resources(tmp_path: Path) -> None:
     async def scene(world: Managed) -> None:
         (await world.plugin([1], [], [0])).tell("gpu-2")
         first = [box("init"), box("side", restartPolicy="Always")]

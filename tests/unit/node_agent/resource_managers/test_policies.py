@@ -44,24 +44,24 @@ def make(flags: str, numa: int = 2) -> policies.Policies:
         ("--topology-manager-policy-options=prefer-closest-numa-nodes=true", "set topologyManagerPolicy, too"),
     ],
 )
-def test_refused(flags: str, complaint: str) -> None:
+def test_contradictory_settings_are_rejected(flags: str, complaint: str) -> None:
     with pytest.raises(ValueError, match=re.escape(complaint)):
         make(flags)
 
 
-def test_an_amount_of_cpu_reserves_whole_ones_from_the_first_core_on() -> None:
+def test_reserved_cpu_rounds_up_to_whole_cpus_from_the_first_core() -> None:
     made = make("--cpu-manager-policy=Static --kube-reserved=cpu=1 --system-reserved=cpu=100m")
     assert format_list(made.cpus.allocatable) == "1-7,9-15"
 
 
-def test_many_numa_nodes_need_a_word_of_the_user() -> None:
+def test_more_than_eight_numa_nodes_need_an_explicit_option() -> None:
     flags = "--topology-manager-policy=restricted"
     with pytest.raises(ValueError, match="more than 8 NUMA nodes"):
         make(flags, 9)
     assert make(f"{flags} --topology-manager-policy-options=max-allowable-numa-nodes=9", 9).topology is not None
 
 
-def test_without_a_policy_the_machine_is_not_looked_at() -> None:
+def test_topology_is_not_read_without_a_policy() -> None:
     def look() -> Layout:
         raise AssertionError
 

@@ -55,7 +55,7 @@ def test_the_later_folder_wins_and_a_broken_file_harms_no_other(tmp_path: Path) 
         inject(tmp_path, "b")
 
 
-def test_a_device_that_two_files_of_a_folder_describe_is_neither(tmp_path: Path) -> None:
+def test_device_defined_twice_in_one_directory_is_rejected(tmp_path: Path) -> None:
     describe(tmp_path / "run/a.json", a={})
     describe(tmp_path / "run/b.json", a={})
     with pytest.raises(rt.RuntimeFailure, match="is described by both"):
@@ -74,7 +74,7 @@ def test_a_device_that_two_files_of_a_folder_describe_is_neither(tmp_path: Path)
         ({"mounts": [{}]}, "malformed"),
     ],
 )
-def test_what_cri_cannot_say_is_refused_by_name(tmp_path: Path, edits: JsonObject, complaint: str) -> None:
+def test_edits_that_cri_cannot_express_are_rejected(tmp_path: Path, edits: JsonObject, complaint: str) -> None:
     describe(tmp_path / "etc/a.json", a=edits)
     with pytest.raises(rt.RuntimeFailure, match=complaint):
         inject(tmp_path, "a")

@@ -87,7 +87,7 @@ def test_options_come_from_the_query() -> None:
             parse_options(bad, NOW)
 
 
-def test_what_is_not_in_the_format_is_shown_and_an_unfinished_line_too(tmp_path: Path) -> None:
+def test_malformed_and_unterminated_lines_are_shown(tmp_path: Path) -> None:
     path = tmp_path / "log"
     path.write_text("panic: x\n" + line(1, "one") + "2026-11-23T12:00:02Z stdout F no break")
     assert read(path) == "panic: x\none\nno break\n"

@@ -62,7 +62,7 @@ class Containerd:
 
 
 @scene(virtual_time)
-async def test_the_files_stay_until_the_pod_goes() -> None:
+async def test_image_volume_snapshot_lasts_until_the_pod_is_removed() -> None:
     containerd = Containerd()
     runtime = CriRuntime(containerd)
     files = FileSystem("overlay", "overlay", ("lowerdir=/1:/2",))
@@ -77,7 +77,7 @@ async def test_the_files_stay_until_the_pod_goes() -> None:
 
 
 @scene(virtual_time)
-async def test_another_runtime_says_that_it_cannot() -> None:
+async def test_image_volumes_are_unsupported_on_other_runtimes() -> None:
     with pytest.raises(RuntimeFailure, match="does not mount images") as caught:
         await CriRuntime(Containerd(info="")).open_image("sha256:a", "uid-1", "files")
     assert caught.value.reason == UNSUPPORTED

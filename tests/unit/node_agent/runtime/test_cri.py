@@ -66,7 +66,9 @@ class Containerd:
     ],
 )
 @scene(virtual_time)
-async def test_a_call_ends_by_itself(*, call: Callable[[CriRuntime], Awaitable[object]], waits: bool) -> None:
+async def test_cancelling_the_caller_does_not_cancel_the_cri_call(
+    *, call: Callable[[CriRuntime], Awaitable[object]], waits: bool
+) -> None:
     """However often who waits for it is cancelled; only calls that may take long let them go before."""
     containerd = Containerd(10.0)
     task = asyncio.ensure_future(call(CriRuntime(containerd)))
@@ -81,7 +83,7 @@ async def test_a_call_ends_by_itself(*, call: Callable[[CriRuntime], Awaitable[o
 
 @pytest.mark.parametrize(("stalls_at_s", "within_s"), [(3000.0, 3400.0), (0.0, 1000.0)])
 @scene(virtual_time)
-async def test_a_pull_is_begun_again_when_it_stands_still(*, stalls_at_s: float, within_s: float) -> None:
+async def test_stalled_pull_fails_with_a_timeout(*, stalls_at_s: float, within_s: float) -> None:
     """Also one in which nothing was ever downloaded: a registry that takes connections and says nothing."""
     told: list[float] = []
     with pytest.raises(RuntimeFailure, match="no progress") as failure:
@@ -93,7 +95,7 @@ async def test_a_pull_is_begun_again_when_it_stands_still(*, stalls_at_s: float,
 
 @pytest.mark.parametrize("containerd", [Containerd(10_000.0, None), Containerd(10_000.0, 20.0, unpacks=True)])
 @scene(virtual_time)
-async def test_there_is_no_limit_where_nobody_knows_and_none_for_unpacking(*, containerd: Containerd) -> None:
+async def test_pull_has_no_timeout_when_progress_is_unknown_or_unpacking(*, containerd: Containerd) -> None:
     """Upstream's has none; fifteen minutes were too few for large images on slow disks."""
     assert await CriRuntime(containerd).pull_image("large:1", None, None) == "sha256:1"
 
@@ -125,7 +127,7 @@ async def test_a_container_that_hangs_hides_only_its_own_statistics() -> None:
 
 
 @scene(virtual_time)
-async def test_a_network_whose_note_is_half_written_is_taken_down(
+async def test_sandbox_stops_despite_a_truncated_cni_result(
     *, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A containerd that was killed as it wrote it never could."""
@@ -162,7 +164,7 @@ class Refusing(Containerd):
 
 
 @scene(virtual_time)
-async def test_a_failure_does_not_repeat_the_secrets_in_a_registrys_addresses() -> None:
+async def test_error_message_omits_secrets_in_registry_urls() -> None:
     """Messages become events, which more people may read than may pull the image."""
     said = (
         'failed to do request: Get "https://blobs.test/a/data?sig=s3cret&se=2026": EOF, also http://b.test/?t=s3cret'
@@ -176,7 +178,7 @@ async def test_a_failure_does_not_repeat_the_secrets_in_a_registrys_addresses() 
 
 
 @scene(virtual_time)
-async def test_what_is_gone_is_stopped() -> None:
+async def test_stopping_a_missing_container_or_sandbox_succeeds() -> None:
     runtime = CriRuntime(Refusing(RpcError(Code.NOT_FOUND, "not found")))
     await runtime.stop_container("c", 1)
     await runtime.stop_sandbox("s")

@@ -22,7 +22,7 @@ async def test_addresses_that_were_left_behind_keep_no_pod_from_starting(world: 
 
 
 @scene(play)
-async def test_the_address_of_a_pod_that_is_being_made_is_its_own(world: World) -> None:
+async def test_ip_of_a_starting_pod_is_not_reclaimed(world: World) -> None:
     """Also while housekeeping looks for what nobody holds, and when the agent is another one by then."""
 
     async def of_a_former_agent(world: World) -> Sequence[str]:

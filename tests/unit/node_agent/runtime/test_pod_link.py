@@ -11,7 +11,7 @@ from tests.unit.argosy.pod_network import site
 
 @pytest.mark.root
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs network namespaces")
-def test_it_has_a_queue_and_keeps_its_ipv6_address(tmp_path, monkeypatch) -> None:
+def test_pod_link_has_a_tx_queue_and_keeps_its_ipv6_address(tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(cni_results, "FOLDER", str(tmp_path))
     with site.made() as made:
         pod = made.host(1, 1)

@@ -70,7 +70,7 @@ async def test_a_container_that_ends_as_soon_as_it_starts_is_noticed_to_have_end
 
 
 @scene(run)
-async def test_an_end_told_while_the_list_is_on_its_way_is_not_lost(
+async def test_exit_event_during_a_relist_is_not_lost(
     runtime: Scripted, relister: Relister, seen: list[State | None]
 ) -> None:
     runtime.state = State.RUNNING
@@ -88,7 +88,7 @@ async def test_an_end_told_while_the_list_is_on_its_way_is_not_lost(
 
 
 @scene(run)
-async def test_a_start_alone_is_seen_when_it_runs(
+async def test_start_event_is_reported_once_the_container_runs(
     runtime: Scripted, relister: Relister, seen: list[State | None]
 ) -> None:
     runtime.told.put_nowait("c")

@@ -48,7 +48,7 @@ def settings(tmp_path: Path) -> Settings:
     return Settings(f"{tmp_path}/outcome.json", IMAGE, fallback_handler="runc")
 
 
-def test_it_passes_once_and_a_restarted_kubelet_remembers(settings: Settings) -> None:
+def test_check_passes_once_and_survives_a_kubelet_restart(settings: Settings) -> None:
     async def body(runtime: Runtime, check: SandboxCheck) -> None:
         assert check.problem == PENDING
         assert [await check.sync(), await check.sync()] == [True, False]
@@ -57,7 +57,7 @@ def test_it_passes_once_and_a_restarted_kubelet_remembers(settings: Settings) ->
     play(body, settings)
 
 
-def test_it_waits_for_the_image_instead_of_having_it_pulled(settings: Settings) -> None:
+def test_check_waits_for_the_image_instead_of_pulling_it(settings: Settings) -> None:
     async def body(_runtime: Runtime, check: SandboxCheck) -> None:
         assert (await check.sync(), check.problem) == (False, PENDING)
 

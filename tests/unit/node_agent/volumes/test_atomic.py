@@ -21,7 +21,7 @@ def test_an_update_is_seen_whole(tmp_path: Path) -> None:
     assert atomic.write(volume, {"a": Entry(b"3", 0o600), "c": Entry(b"4", 0o644)}, None, 1.0), "a mode is content"
 
 
-def test_names_that_an_agent_did_not_live_to_link_are_linked_by_the_next(tmp_path: Path) -> None:
+def test_missing_symlinks_are_restored_by_the_next_write(tmp_path: Path) -> None:
     payload = {"a": Entry(b"1", 0o644)}
     atomic.write(str(tmp_path), payload, None, 0.0)
     (tmp_path / "a").unlink()

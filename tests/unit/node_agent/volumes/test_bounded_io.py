@@ -13,7 +13,7 @@ from tests.scene import real_time, scene
 
 
 @scene(real_time)
-async def test_who_asks_again_waits_for_the_same_answer() -> None:
+async def test_repeated_call_shares_the_hung_one() -> None:
     """Or each try would leave another thread behind."""
     gate, calls = threading.Event(), []
 
@@ -35,14 +35,14 @@ async def test_who_asks_again_waits_for_the_same_answer() -> None:
 
 
 @scene(real_time)
-async def test_other_questions_about_a_path_have_answers_of_their_own(*, tmp_path: Path) -> None:
+async def test_different_calls_for_one_path_get_their_own_results(*, tmp_path: Path) -> None:
     asked = [bounded_io.ask(str(tmp_path), 10.0, provide, str(tmp_path), type_) for type_ in ("Directory", "File")]
     found = await asyncio.gather(*asked)
     assert found == ["", f"hostPath type check failed: {tmp_path} is not a file"]
 
 
 @scene(real_time)
-async def test_what_goes_wrong_is_told() -> None:
+async def test_errors_are_propagated() -> None:
     def refuse() -> None:
         raise PermissionError(errno.EACCES, "Permission denied")
 
@@ -51,7 +51,7 @@ async def test_what_goes_wrong_is_told() -> None:
 
 
 @scene(real_time)
-async def test_there_is_an_end_to_what_may_hang(*, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_number_of_hung_paths_is_bounded(*, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(bounded_io, "MAX_PATHS", 2)
     gate = threading.Event()
     waiting = [asyncio.ensure_future(bounded_io.ask(f"/mnt/{n}", 10.0, gate.wait, 20)) for n in range(2)]

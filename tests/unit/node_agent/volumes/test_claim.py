@@ -187,7 +187,7 @@ def test_one_claim_may_be_two_volumes_of_a_pod(tmp_path: Path) -> None:
 
 @needs_root
 @pytest.mark.parametrize("source", [CLAIMED, {"emptyDir": {}}], ids=["claim", "emptyDir"])
-def test_modes_that_a_running_pod_has_set_stay(tmp_path: Path, source: JsonObject) -> None:
+def test_fs_group_is_not_reapplied_to_a_running_pod(tmp_path: Path, source: JsonObject) -> None:
     """Databases and ssh refuse files that their group may write."""
     node, pod = Node(tmp_path / "node"), with_volume(source, securityContext={"fsGroup": 1234})
     (tmp_path / "data").mkdir()
@@ -207,9 +207,7 @@ def test_modes_that_a_running_pod_has_set_stay(tmp_path: Path, source: JsonObjec
 
 
 @scene(real_time, 60)
-async def test_a_change_of_owners_that_takes_long_is_told_of(
-    *, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_slow_ownership_change_emits_an_event(*, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     node, told, heard = Node(tmp_path), [], threading.Event()
     bound(node, {"local": {"path": str(tmp_path)}})
     monkeypatch.setattr(ownership, "OWN_QUIETLY_S", 0.0)
@@ -230,7 +228,7 @@ def grouped(group: int, uid: str, **claim: Any) -> JsonObject:
 
 
 @needs_root
-def test_a_local_folder_behind_a_link_belongs_to_its_first_writer_while_that_has_it(tmp_path: Path) -> None:
+def test_symlinked_local_volume_keeps_its_first_writers_fs_group(tmp_path: Path) -> None:
     node, data, warned = Node(tmp_path / "node"), tmp_path / "data", []
     data.mkdir()
     (tmp_path / "link").symlink_to(data)
@@ -281,7 +279,7 @@ def test_an_empty_disk_is_formatted_once_for_all_its_pods(tmp_path: Path, disk: 
 
 
 @needs_root
-def test_a_disk_is_not_formatted_for_a_reader_over_partitions_or_by_any_program(tmp_path: Path, disk: str) -> None:
+def test_disk_is_not_formatted_if_read_only_partitioned_or_bad_fs_type(tmp_path: Path, disk: str) -> None:
     node = Node(tmp_path / "node")
     bound(node, {"local": {"path": disk}})
     assert "unformatted" in complaint(node, {"persistentVolumeClaim": {"claimName": "c", "readOnly": True}})
@@ -294,7 +292,9 @@ def test_a_disk_is_not_formatted_for_a_reader_over_partitions_or_by_any_program(
 
 
 @needs_root
-def test_a_disk_grows_when_it_is_the_nodes_turn(tmp_path: Path, disk: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_file_system_is_resized_when_node_resize_is_pending(
+    tmp_path: Path, disk: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A script stands in for resize2fs, which needs CAP_SYS_RESOURCE, as root in a sandbox has not."""
     tool, asked = tmp_path / "resize2fs", tmp_path / "asked"
     fails_first = f"test -e {asked} || {{ touch {asked}; echo no room >&2; exit 1; }}"

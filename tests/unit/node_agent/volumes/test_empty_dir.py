@@ -12,7 +12,7 @@ from argosy.objects.types import JsonObject
 from tests.unit.node_agent.volumes.volume_cases import AROUND, Node, needs_root, with_volume
 
 
-def test_what_a_tree_takes(tmp_path: Path) -> None:
+def test_disk_usage_of_a_directory_tree(tmp_path: Path) -> None:
     assert disk_bytes(str(tmp_path)) == 0
     (tmp_path / "a").write_bytes(b"x" * 100_000)
     os.link(tmp_path / "a", tmp_path / "again")

@@ -55,7 +55,7 @@ def test_only_folders_of_volumes_are_removed(tmp_path: Path) -> None:
         ({}, {"mountOptions": ["ro", "discard"]}, "mountOptions discard are not supported"),
     ],
 )
-def test_what_a_local_volume_cannot_be(spec: JsonObject, fields: JsonObject, word: str) -> None:
+def test_unsupported_pvc_options_are_rejected(spec: JsonObject, fields: JsonObject, word: str) -> None:
     with pytest.raises(Unsupported, match=word):
         refuse({"spec": spec}, fields)
     refuse({"spec": {"accessModes": ["ReadWriteOnce"]}}, {"provisioner": "x"})
@@ -140,7 +140,7 @@ async def test_a_retained_volume_keeps_its_folder(cluster: Cluster, *, tmp_path:
 
 
 @scene(run)
-async def test_errors_of_the_disk_are_told_and_tried_again(cluster: Cluster, *, tmp_path: Path) -> None:
+async def test_provisioning_disk_errors_are_reported_and_retried(cluster: Cluster, *, tmp_path: Path) -> None:
     cluster.controllers(*NAMES)
     root = tmp_path / "root"
     root.write_text("a file is in the way")

@@ -49,7 +49,7 @@ def test_arguments_are_upstreams(export: dict, options: list[str], words: list[s
 
 
 @pytest.mark.parametrize(("server", "option"), [("--bind", "hard"), ("files.test", "hard,bg")])
-def test_what_would_not_mount_the_export_is_refused(server: str, option: str) -> None:
+def test_unsafe_nfs_server_and_mount_options_are_rejected(server: str, option: str) -> None:
     with pytest.raises(ValueError, match=r"--bind|bg"):
         nfs.arguments({"server": server, "path": "/"}, [option], "/t")
 
@@ -109,7 +109,7 @@ def silent_server(target: Path) -> Iterator[None]:
 
 
 @needs_root
-def test_a_server_that_is_away_holds_up_its_own_containers_alone(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unreachable_nfs_server_blocks_only_its_own_containers(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(node_volumes, "ANSWER_S", 0.05)
     pod = with_volume({"nfs": {**EXPORT, "readOnly": True}})
     container = {"name": "main", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}
@@ -124,7 +124,7 @@ def test_a_server_that_is_away_holds_up_its_own_containers_alone(node: Node, mon
 
 
 @needs_root
-def test_statistics_leave_out_a_server_that_is_away_and_lose_one_thread_to_it(
+def test_stats_skip_an_unreachable_server_and_block_only_one_thread(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(node_volumes, "MEASURE_S", 1.0)
@@ -149,7 +149,7 @@ def test_statistics_leave_out_a_server_that_is_away_and_lose_one_thread_to_it(
 
 
 @needs_root
-def test_a_sub_path_whose_mount_has_gone_stale_is_mounted_anew(node: Node) -> None:
+def test_stale_sub_path_mount_is_remounted(node: Node) -> None:
     pod = with_volume({"nfs": EXPORT})
     node.set_up(pod)
     target = node.path(pod, {"subPath": "part"})

@@ -63,20 +63,20 @@ def test_config_map_keys_items_and_modes(tmp_path: Path) -> None:
         ({"hostPath": {"path": "/", "type": "File"}}, "hostPath type check failed: / is not a file", False),
     ],
 )  # fmt: skip
-def test_what_cannot_be_set_up_is_said(tmp_path: Path, source: JsonObject, message: str, final: bool) -> None:
+def test_volume_setup_errors_are_reported(tmp_path: Path, source: JsonObject, message: str, final: bool) -> None:
     node = Node(tmp_path)
     node.objects.config_maps["cfg"] = {"data": {"a": "1"}}
     error = refused(node, source)
     assert (error.volume, error.message, error.final) == ("v", message, final)
 
 
-def test_a_node_that_may_not_read_yet_waits_quietly(tmp_path: Path) -> None:
+def test_forbidden_config_map_is_a_quiet_error(tmp_path: Path) -> None:
     node = Node(tmp_path)
     node.objects.refuse = status.forbidden("", "configmaps", "cfg", "no relationship found")
     assert refused(node, {"configMap": {"name": "cfg"}}).quiet
 
 
-def test_contents_that_cannot_be_renewed_stay(tmp_path: Path) -> None:
+def test_failed_refresh_keeps_the_old_contents(tmp_path: Path) -> None:
     node = Node(tmp_path)
     node.objects.config_maps["words"] = {"metadata": {"name": "words"}, "data": {"a": "1"}}
     pod = with_volume({"configMap": {"name": "words"}})
@@ -97,7 +97,7 @@ def test_optional_objects_may_be_missing(tmp_path: Path) -> None:
     assert [name for name in os.listdir(node.path(pod)) if not name.startswith("..")] == []
 
 
-def test_volumes_of_many_files_are_removed_aside(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_large_volume_removal_does_not_block_the_event_loop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A hundred thousand take seconds, in which no other pod was probed."""
     node, pod, turns = Node(tmp_path), with_volume({"emptyDir": {}}), 0
     node.set_up(pod)
@@ -121,7 +121,7 @@ def test_volumes_of_many_files_are_removed_aside(tmp_path: Path, monkeypatch: py
     assert turns == 10 and not (tmp_path / "pods/uid-1").exists()
 
 
-def test_what_cannot_be_removed_keeps_nothing_else(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_undeletable_file_does_not_block_removing_the_rest(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     node, pod = Node(tmp_path), with_volume({"emptyDir": {}})
     node.set_up(pod)
     folder, unlink = node.path(pod), os.unlink
@@ -180,7 +180,7 @@ def test_projected_volumes_are_in_memory_and_tokens_are_renewed(tmp_path: Path) 
 
 @pytest.mark.root
 @needs_root
-def test_a_token_is_for_the_pods_one_user(tmp_path: Path) -> None:
+def test_token_file_is_owned_by_the_pods_single_user(tmp_path: Path) -> None:
     sources = [{"serviceAccountToken": {"path": "token"}}]
     for context, inner, wanted in (
         ({}, {}, (0, 0o644)),

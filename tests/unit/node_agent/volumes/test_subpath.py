@@ -52,7 +52,7 @@ def test_links_are_followed_only_inside(tmp_path: Path) -> None:
 
 @pytest.mark.root
 @needs_root
-def test_a_file_that_was_a_sub_path_goes_with_its_pod_also_by_another_agent(tmp_path: Path) -> None:
+def test_file_sub_path_is_cleaned_up_after_a_kubelet_restart(tmp_path: Path) -> None:
     node, pod = Node(tmp_path), with_volume({"emptyDir": {}})
     try:
         node.set_up(pod)

@@ -28,7 +28,7 @@ def well() -> History:
     return History(operations, [events, list(events)], 5)
 
 
-def test_a_history_that_is_well() -> None:
+def test_valid_history_has_no_problems() -> None:
     assert problems(well()) == []
 
 
@@ -107,7 +107,7 @@ def go_quiet(history: History) -> None:
         (go_quiet, "no watch came to revision 9, only to 5"),
     ],
 )
-def test_what_a_broken_store_would_do(breaks: Callable[[History], None], said: str) -> None:
+def test_each_consistency_violation_is_detected(breaks: Callable[[History], None], said: str) -> None:
     history = copy.deepcopy(well())
     breaks(history)
     assert any(text.startswith(said) for text in problems(history)), problems(history)

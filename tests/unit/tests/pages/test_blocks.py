@@ -8,13 +8,13 @@ PAGE = (
 )
 
 
-def test_commands_and_what_they_print() -> None:
+def test_console_block_is_parsed_into_commands_and_outputs() -> None:
     assert [(step.command, step.shown, step.is_draft) for step in steps(PAGE, 32)] == [
         ("one more", ("said", "…"), False), ("two", (), True), ("three", ("a…", "…"), True), ("four", ("…",), True),
     ]  # fmt: skip
 
 
-def test_outputs_take_the_place_of_what_was_shown() -> None:
+def test_pasted_output_replaces_the_shown_output() -> None:
     one, two, three, *_ = steps(PAGE)
     changed = pasted(PAGE, {one: [], two: ["2", "II"], three: ["3"]})
     assert changed == PAGE.replace("said\n…\n$ two\n", "$ two\n2\nII\n").replace("a…\n…\n", "3\n")

@@ -18,7 +18,7 @@ web-5c6f7b9d4-zzzzz   1/1     Running   0          9s     10.244.2.17   node-2
 """
 
 
-def test_a_table_of_another_run() -> None:
+def test_table_from_another_run_matches() -> None:
     assert missing(PODS.splitlines(), ANOTHER_RUN) is None
 
 
@@ -29,11 +29,11 @@ def test_a_table_of_another_run() -> None:
         ("10.244.2.17", "<none>"), ("node-2", "<none>"), ("web-", "api-"), ("READY", "STEADY"), ("9s", "<unknown>"),
     ],
 )  # fmt: skip
-def test_a_table_that_says_something_else(right: str, wrong: str) -> None:
+def test_table_with_different_content_does_not_match(right: str, wrong: str) -> None:
     assert missing(PODS.splitlines(), ANOTHER_RUN.replace(right, wrong))
 
 
-def test_each_row_needs_one_of_its_own() -> None:
+def test_each_expected_row_needs_its_own_match() -> None:
     head, row, _ = PODS.splitlines()
     assert missing([head, row, row], ANOTHER_RUN) == row
 
@@ -60,7 +60,7 @@ def test_each_row_needs_one_of_its_own() -> None:
         ("NAME…AGE\nweb…Running…", "NAME   READY  AGE\nother x\nweb-1  1/1 Running 5s\n"),
     ],
 )
-def test_what_may_differ(shown: str, printed: str) -> None:
+def test_variable_output_is_tolerated(shown: str, printed: str) -> None:
     assert missing(shown.split("\n"), printed) is None
 
 
@@ -72,23 +72,23 @@ def test_what_may_differ(shown: str, printed: str) -> None:
         ("localhost:5001", "localhost:5000"), ("web…Running", "web-1 Pending"), ("api:v2.2.0", "api:v2.1.0"),
     ],
 )  # fmt: skip
-def test_what_is_held(shown: str, printed: str) -> None:
+def test_significant_differences_do_not_match(shown: str, printed: str) -> None:
     assert missing(shown.split("\n"), printed)
 
 
 @pytest.mark.parametrize("printed", ["node-2 heals after 2 s.", "node-1 heals after 3 s."])
-def test_what_the_command_names_is_held(printed: str) -> None:
+def test_values_named_in_the_command_must_match(printed: str) -> None:
     assert missing(["node-1 heals after 2 s."], printed, "argosy chaos status") is None
     assert missing(["node-1 heals after 2 s."], printed, "argosy chaos kill node-1 --for 2s")
 
 
-def test_leeway_frees_groups_or_whole_lines() -> None:
+def test_tolerance_patterns_relax_groups_or_whole_lines() -> None:
     leeway = [r"cpu: (\d+)%", "^perhaps"]
     assert missing(["cpu: 7%/60%", "perhaps this"], "cpu: 212%/60%", leeway=leeway) is None
     assert missing(["cpu: 7%/60%"], "cpu: 7%/50%", leeway=leeway)
 
 
-def test_the_cluster_and_the_folder_are_a_readers() -> None:
+def test_cluster_name_and_directory_are_normalized() -> None:
     printed = "'test-1' in /tmp/x/a; context argosy-test-1, argosy-copy; `argosy down --name test-1`"
     assert (
         as_a_reader_sees(printed, "test-1", "/tmp/x")

@@ -60,7 +60,7 @@ def test_answers_are_counted_and_others_are_failures_by_kind() -> None:
     assert failed == sent and error.startswith(f"{sent} × waiting for the answer: not within 0.2 s")
 
 
-def test_an_answer_that_came_while_the_generator_was_not_let_run_is_no_failure() -> None:
+def test_response_received_during_a_generator_stall_is_not_a_failure() -> None:
     async def stalled() -> Generator:
         async with server(OK) as url:
             generator = Generator(url, 200.0, 0.5)

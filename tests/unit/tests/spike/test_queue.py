@@ -37,7 +37,7 @@ class Lists:
         return len(self.lists.get(name, []))
 
 
-def test_what_is_done_counts_once_and_what_is_not_is_known() -> None:
+def test_queue_counts_each_finished_item_once() -> None:
     lists = Lists()
     queue = Queue(lists)  # type: ignore[arg-type]
 
@@ -87,7 +87,7 @@ async def serving(lists: Lists) -> AsyncIterator[int]:
         yield server.sockets[0].getsockname()[1]
 
 
-def test_a_worker_does_item_after_item_and_finishes_the_one_in_hand_when_told_to_end(tmp_path: Path) -> None:
+def test_worker_finishes_its_current_item_on_shutdown(tmp_path: Path) -> None:
     try:
         busybox = busybox_path()
     except FileNotFoundError as error:

@@ -60,21 +60,21 @@ def test_each_step_is_counted_from_where_the_load_began_or_ended() -> None:
     assert others["after the load: as few nodes"] == 21.0
 
 
-def test_a_pod_that_was_asked_for_after_the_load_is_not_one_that_the_load_waited_for() -> None:
+def test_scale_up_after_the_load_does_not_count_as_lag() -> None:
     timeline = run()
     timeline.states.insert(7, State(21.0, 4, 4, 0, 2, 4))
     assert timeline.most == 3 and timeline.lag() == run().lag()
     assert {step.what: step.at_s for step in timeline.steps()}["after the load: fewer pods asked for"] == 10.0
 
 
-def test_what_was_there_before_the_load_is_told_as_before_it() -> None:
+def test_steps_before_the_load_have_negative_times() -> None:
     timeline = run()
     timeline.load_from_s = 15.0
     steps = {step.what: step.at_s for step in timeline.lag()}
     assert steps["scaler asks for more"] == -10.0 and steps["all asked-for pods Ready"] == -3.0
 
 
-def test_latency_is_told_from_before_more_pods_and_from_after_them() -> None:
+def test_latency_is_reported_before_and_after_scale_up() -> None:
     assert run().latencies() == (Latency(6.0, 9.0), Latency(2.0, 5.0))
     assert "2 ms once all were, 5 ms for 99 %" in text(run())
     ahead = run()
@@ -82,7 +82,7 @@ def test_latency_is_told_from_before_more_pods_and_from_after_them() -> None:
     assert ahead.latencies() == (None, Latency(2.0, 5.0)), "nothing was asked before the pods were there"
 
 
-def test_a_load_has_done_its_part_once_all_pods_are_there_and_answer() -> None:
+def test_scale_up_is_complete_once_all_pods_are_ready_and_serving() -> None:
     timeline = run()
     del timeline.states[7:]
     assert not timeline.has_risen(), "the last second that was told of began before all were Ready"
@@ -92,13 +92,13 @@ def test_a_load_has_done_its_part_once_all_pods_are_there_and_answer() -> None:
     assert not timeline.has_risen(), "one more is asked for"
 
 
-def test_a_run_that_was_back_when_the_load_ended_was_back_at_once() -> None:
+def test_scale_down_before_the_load_ends_has_zero_lag() -> None:
     timeline = run()
     timeline.load_to_s = 50.0
     assert timeline.lag()[-1].at_s == 0.0
 
 
-def test_what_did_not_happen_is_not_told_as_if_it_had() -> None:
+def test_steps_that_did_not_happen_have_no_time() -> None:
     timeline = Timeline([State(0.0, 1, 1, 0, 1), State(9.0, 3, 1, 2, 1)], load_from_s=2.0, load_to_s=20.0)
     assert {step.what: step.at_s for step in timeline.lag()} == {
         "scaler asks for more": 7.0, "node asked for": None, "node Ready": None, "first new pod Ready": None,
@@ -109,7 +109,7 @@ def test_what_did_not_happen_is_not_told_as_if_it_had() -> None:
     assert [step.at_s for step in idle.lag()] == [None] * 5 + [0.0]
 
 
-def test_the_ways_stand_side_by_side() -> None:
+def test_comparison_table_has_a_row_per_scaling_method() -> None:
     assert len(COLUMNS) == len(run().lag())
     lost = run()
     lost.outcome = None
@@ -121,7 +121,7 @@ def test_the_ways_stand_side_by_side() -> None:
     assert "HPA on CPU" in table.text()
 
 
-def test_the_picture_has_what_the_text_has() -> None:
+def test_svg_and_text_report_show_the_same_data() -> None:
     shown = text(run())
     assert "10.0 s all asked-for pods Ready" in shown and "2 of 700 failed" in shown
     assert "connecting: TimeoutError()" in shown and "queued" not in shown
@@ -146,7 +146,7 @@ def pod(ready: bool, *, deleting: bool = False, unschedulable: bool = False) -> 
     return {"metadata": metadata, "status": {"conditions": [{"type": "Ready", "status": str(ready)}, scheduled]}}
 
 
-def test_pods_that_are_going_are_not_counted() -> None:
+def test_terminating_pods_are_not_counted() -> None:
     node = {"metadata": {"name": "n"}, "status": {"conditions": [{"type": "Ready", "status": "True"}]}}
     dead = {"metadata": {"name": "d"}, "status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}}
     pods = [pod(True), pod(True, deleting=True), pod(False), pod(False, unschedulable=True), {"metadata": {}}]
@@ -154,7 +154,7 @@ def test_pods_that_are_going_are_not_counted() -> None:
     assert state_of(1.0, None, [], [], 0) == State(1.0)
 
 
-def test_lines_of_the_load_are_seconds_and_at_last_the_whole() -> None:
+def test_load_output_has_per_second_lines_and_a_total() -> None:
     tally = Tally()
     for number in range(100):
         tally.answered("a" if number % 2 else "b", float(number))

@@ -38,11 +38,11 @@ def test_an_endpoint_is_read(typed: str, meant: str) -> None:
         (replace(SERVER, endpoint=Endpoint("api", 7443)), "", "other", "has its address, api:7443"),
     ],
 )
-def test_what_cannot_be_is_refused(config: ClusterConfig, virtual_ip: str, endpoint: str, said: str) -> None:
+def test_invalid_endpoint_is_rejected(config: ClusterConfig, virtual_ip: str, endpoint: str, said: str) -> None:
     with pytest.raises((ValueError, UserError), match=said):
         endpoint_flags.with_endpoint(config, virtual_ip, endpoint)
 
 
-def test_further_names_are_added_once() -> None:
+def test_extra_api_names_are_deduplicated() -> None:
     found = endpoint_flags.with_names(replace(SERVER, api_names=("a",)), ["A, b.example", "192.0.2.7,"])
     assert found.api_names == ("a", "b.example", "192.0.2.7")

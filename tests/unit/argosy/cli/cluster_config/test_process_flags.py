@@ -8,13 +8,13 @@ from argosy.cli.cluster_config import process_flags
 
 
 @pytest.mark.parametrize("process", process_flags.PROCESSES)
-def test_every_process_knows_its_flags(process: str) -> None:
+def test_every_process_validates_its_flags(process: str) -> None:
     assert process_flags.read([f"{process}:--log-level=debug"]) == {process: ["--log-level=debug"]}
     with pytest.raises(ValueError, match=f"^--flag {process}:--no-such=1: unrecognized arguments: --no-such=1"):
         process_flags.read([f"{process}:--no-such=1"])
 
 
-def test_flags_that_are_given_anew_replace_those_of_their_names() -> None:
+def test_new_flags_replace_existing_flags_of_the_same_name() -> None:
     there = {"apiserver": ["--log-level=debug", "--anonymous-auth", "--event-ttl-s=9"], "dns": ["--log-level=debug"]}
     assert process_flags.merged(there, {"apiserver": ["--log-level=debug"]}) == there
     given = {"apiserver": ["--log-level=info", "--no-anonymous-auth"]}

@@ -73,18 +73,18 @@ def test_kinds_variable_names_the_cluster() -> None:
         ("create cluster --nodes 2", "unrecognized arguments: --nodes 2"),
     ],
 )
-def test_what_is_not_kinds_either(typed: str, said: str) -> None:
+def test_hint_for_input_that_is_not_a_valid_kind_command(typed: str, said: str) -> None:
     assert said in hint(typed.split(), {})
 
 
-def test_it_is_said_and_not_done() -> None:
+def test_kind_command_prints_the_equivalent_without_running_it() -> None:
     line = [sys.executable, "-m", "argosy.cli", "get", "clusters"]
     done = subprocess.run(line, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.endswith("\n    argosy clusters -o name\n")
 
 
-def test_the_table_has_commands_that_there_are() -> None:
+def test_commands_in_the_kind_guide_parse() -> None:
     page = (ROOT / "docs/getting-started/kind.md").read_text(encoding="utf-8")
     section = page.partition("## Commands")[2].partition("\n## ")[0]
     lines = re.findall(r"`(argosy (?!create)[^`]+)`", section)

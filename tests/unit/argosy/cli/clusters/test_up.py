@@ -72,13 +72,13 @@ def up(monkeypatch: pytest.MonkeyPatch, existing: Callable[[ClusterConfig], None
     return run
 
 
-def test_without_flags(up: Up) -> None:
+def test_default_cluster_config(up: Up) -> None:
     config = up()
     assert len(config.nodes) == 3
     assert replace(config, nodes=()) == ClusterConfig("unit", stores=3, apiservers=1, port=6443)
 
 
-def test_each_flag_is_in_what_is_started(up: Up) -> None:
+def test_every_flag_reaches_the_cluster_config(up: Up) -> None:
     config = up(
         "--nodes 2 --stores 5 --apiservers 2 --uplink --node-cpus 1.5 --node-memory 1Gi --node-disk 2Gi "
         "--store-disk 1Gi --proxy-mode nftables --node-group big=0:2,cpus=2,memory=1Gi --hollow-nodes 7 "
@@ -104,7 +104,7 @@ def test_each_flag_is_in_what_is_started(up: Up) -> None:
     )
 
 
-def test_a_store_of_others(up: Up) -> None:
+def test_external_etcd_flags(up: Up) -> None:
     config = up("--nodes 0 --stores 2 --etcd-servers http://10.0.0.1:2379,http://10.0.0.2:2379")
     assert (config.stores, config.store_disk_bytes, config.cluster_cidr) == (0, 0, CLUSTER_CIDR)
     assert config.etcd_servers == ("http://10.0.0.1:2379", "http://10.0.0.2:2379")
@@ -135,12 +135,12 @@ def test_a_store_of_others(up: Up) -> None:
         ("--audit-policy /nowhere/policy.yaml", "/nowhere/policy.yaml"),
     ],
 )
-def test_what_cannot_be_is_refused_by_its_flag(up: Up, flags: str, complaint: str) -> None:
+def test_invalid_flag_is_rejected_by_name(up: Up, flags: str, complaint: str) -> None:
     with pytest.raises((ValueError, OSError), match=complaint):
         up(flags)
 
 
-def test_a_cluster_that_is_there_is_started_as_it_is(up: Up, existing: Callable[[ClusterConfig], None]) -> None:
+def test_existing_cluster_starts_with_its_saved_config(up: Up, existing: Callable[[ClusterConfig], None]) -> None:
     config = ClusterConfig(
         "unit",
         nodes=(NodeConfig("node-1", 1, 1.0, GIB, GIB), NodeConfig("node-2", 2, 2.0, GIB, group="more")),
@@ -183,7 +183,7 @@ def test_a_cluster_that_is_there_is_started_as_it_is(up: Up, existing: Callable[
             up(flags)
 
 
-def test_a_cluster_that_is_there_gets_an_ingress(up: Up, existing: Callable[[ClusterConfig], None]) -> None:
+def test_ingress_can_be_added_to_an_existing_cluster(up: Up, existing: Callable[[ClusterConfig], None]) -> None:
     config = ClusterConfig("unit")
     existing(config)
     added = up("--ingress")
@@ -197,7 +197,7 @@ def test_a_cluster_that_is_there_gets_an_ingress(up: Up, existing: Callable[[Clu
         up("--ingress")
 
 
-def test_add_ons_do_not_stand_in_the_way_of_the_flags_that_were_there(
+def test_addon_flags_do_not_conflict_with_the_original_flags(
     up: Up, existing: Callable[[ClusterConfig], None]
 ) -> None:
     flags = "--flag autoscaler:--scan-interval=1 --flag autoscaler:--keda-scaling"
@@ -236,7 +236,7 @@ def test_flags_win_over_the_file(up: Up, configured: Callable[..., str]) -> None
     assert len(up(f"{configured()} --nodes 1").nodes) == 1
 
 
-def test_a_file_changes_what_can_change(
+def test_config_file_updates_only_mutable_settings(
     up: Up, existing: Callable[[ClusterConfig], None], configured: Callable[..., str]
 ) -> None:
     config = up(configured())
@@ -269,7 +269,9 @@ def test_a_file_changes_what_can_change(
         ("manifests: [/nope]", "--manifests /nope: there is no such"),
     ],
 )
-def test_what_a_file_says_has_to_fit(up: Up, configured: Callable[..., str], text: str, complaint: str) -> None:
+def test_inconsistent_config_file_is_rejected(
+    up: Up, configured: Callable[..., str], text: str, complaint: str
+) -> None:
     with pytest.raises(ValueError, match=complaint):
         up(configured(OWN + text))
 
@@ -293,7 +295,7 @@ def test_like_kind_is_one_node_and_the_class_standard(up: Up, monkeypatch: pytes
     ],
 )
 @pytest.mark.usefixtures("up")
-def test_kinds_flags_are_met_or_answered(
+def test_kind_flags_are_honoured_or_explained(
     flags: str, note: str, ready_s: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     waited: list[float] = []
@@ -316,7 +318,7 @@ def test_a_local_registry(up: Up, existing: Callable[[ClusterConfig], None], mon
         up("--local-registry")
 
 
-def test_settings_of_nodes_come_from_files_and_the_nearest_wins(
+def test_node_kubelet_settings_override_cluster_wide_ones(
     up: Up, configured: Callable[..., str], tmp_path: Path, existing: Callable[[ClusterConfig], None]
 ) -> None:
     text = "apiVersion: argosy.dev/v1\nkind: Cluster\nkubelet: {maxPods: 5}\nnodes: [{}, {kubelet: {maxPods: 6}}]\n"
@@ -353,7 +355,7 @@ def networking(folder: Path, text: str) -> str:
         ),
     ],
 )
-def test_ranges_follow_the_ip_family_and_the_same_file_fits_again(
+def test_cidrs_follow_the_ip_family_and_reapply_cleanly(
     up: Up, existing: Callable[[ClusterConfig], None], tmp_path: Path, text: str, pods: str, services: str, dns: str
 ) -> None:
     config = up(networking(tmp_path, text))
@@ -381,12 +383,12 @@ def test_ranges_follow_the_ip_family_and_the_same_file_fits_again(
         ("podSubnet: 'fd01::/48', serviceSubnet: 'fd01::/112'", "overlaps"),
     ],
 )
-def test_ranges_that_cannot_be_are_refused(up: Up, tmp_path: Path, text: str, said: str) -> None:
+def test_invalid_cidrs_are_rejected(up: Up, tmp_path: Path, text: str, said: str) -> None:
     with pytest.raises((ValueError, UserError), match=said):
         up(networking(tmp_path, text))
 
 
-def test_an_ip_family_is_one_of_three_that_the_kernel_has(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ip_family_must_be_valid_and_supported_by_the_kernel(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:
     assert up("--ip-family IPv6 --hollow-nodes 3000").cluster_cidr == "fd00:10:240::/48"
     with pytest.raises(ValueError, match="--ip-family both: ipv4, ipv6 or dual"):
         up("--ip-family both")

@@ -57,7 +57,7 @@ def words(capsys: Captured) -> list[list[str]]:
     return [line.split() for line in capsys.readouterr().out.splitlines()]
 
 
-def test_keys_of_all_pages(capsys: Captured) -> None:
+def test_keys_lists_across_pages(capsys: Captured) -> None:
     keys()
     assert words(capsys)[1:] == [
         [r"/other\x1b[2J", "2", "2", "1"],
@@ -68,7 +68,7 @@ def test_keys_of_all_pages(capsys: Captured) -> None:
     assert [row[0] for row in words(capsys)] == ["KEY", "/pods/a", "/pods/b"]
 
 
-def test_a_value_now_and_earlier(capsys: Captured) -> None:
+def test_get_prints_current_and_historical_values(capsys: Captured) -> None:
     get("/pods/a")
     assert capsys.readouterr().out == json.dumps(BOUND, indent=2) + "\n"
     get("/pods/a", revision=4, raw=True)
@@ -88,7 +88,7 @@ def test_a_value_now_and_earlier(capsys: Captured) -> None:
         (lambda: watch(since="/none"), "there is no key '/none'"),
     ],
 )
-def test_what_is_not_there(command: Callable[[], None], said: str) -> None:
+def test_reading_missing_data_raises_an_error(command: Callable[[], None], said: str) -> None:
     with pytest.raises((ValueError, NotRead), match=said):
         command()
 
@@ -97,12 +97,12 @@ CHANGES = ["3  created  /pods/a", "4  created  /pods/b", "5  changed  /pods/a  s
 
 
 @pytest.mark.parametrize(("since", "past"), [("", []), ("0", CHANGES), ("5", CHANGES[2:]), ("/pods/b", CHANGES[1:])])
-def test_changes(capsys: Captured, since: str, past: list[str]) -> None:
+def test_watch_prints_changes(capsys: Captured, since: str, past: list[str]) -> None:
     watch("/pods/", since=since, for_="1s")
     assert capsys.readouterr().out.splitlines() == [*past, "6  deleted  /pods/b"]
 
 
-def test_what_is_compacted_is_said_and_passed_over(capsys: Captured, written: list[tuple[Kind, bytes]]) -> None:
+def test_watch_warns_about_and_skips_compacted_revisions(capsys: Captured, written: list[tuple[Kind, bytes]]) -> None:
     written.append((Kind.COMPACT, pb.CompactionRequest(revision=4).SerializeToString()))
     watch("/pods/", since="/pods/a", for_="100ms")
     printed = capsys.readouterr()

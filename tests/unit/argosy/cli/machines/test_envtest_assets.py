@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 from argosy.cli.app import app_of
 
 
-def test_the_folder_is_made_and_renewed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_assets_directory_is_created_and_refreshed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder, tools = tmp_path / "bin" / "argosy", tmp_path / "tools"
     tools.mkdir()
     monkeypatch.setenv("PATH", str(tools))

@@ -17,7 +17,7 @@ def files(folder: Path) -> dict[str, bytes]:
     return {str(file.relative_to(folder)): file.read_bytes() for file in folder.rglob("*") if file.is_file()}
 
 
-def test_each_is_listed_with_what_it_is(capsys: pytest.CaptureFixture[str]) -> None:
+def test_every_example_is_listed_with_a_description(capsys: pytest.CaptureFixture[str]) -> None:
     examples()
     rows = [line.partition(" ") for line in capsys.readouterr().out.partition("\n\n")[0].splitlines()[1:]]
     about = {name: text.strip() for name, _, text in rows}
@@ -26,14 +26,14 @@ def test_each_is_listed_with_what_it_is(capsys: pytest.CaptureFixture[str]) -> N
     assert not [name for name, text in about.items() if not text], "an example begins with a comment"
 
 
-def test_all_are_copied(tmp_path: Path) -> None:
+def test_all_examples_are_copied(tmp_path: Path) -> None:
     examples(tmp_path / "new" / "folder")
     listed = ["git", "ls-files", "--cached", "--others", "--exclude-standard"]
     names = subprocess.run(listed, cwd=SOURCE, capture_output=True, text=True, check=True).stdout.split()
     assert files(tmp_path / "new" / "folder") == {name: (SOURCE / name).read_bytes() for name in names}
 
 
-def test_some_are_copied(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_selected_examples_are_copied(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     examples(tmp_path, ["Web"])
     examples(tmp_path, ["web.yaml", "chart/", "sdk/hello.yaml"])
     assert {name.partition("/")[0] for name in files(tmp_path)} == {"web.yaml", "chart", "sdk"}
@@ -43,7 +43,7 @@ def test_some_are_copied(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> 
     )
 
 
-def test_what_was_changed_stays_unless_forced(tmp_path: Path) -> None:
+def test_modified_file_is_overwritten_only_with_force(tmp_path: Path) -> None:
     (tmp_path / "web.yaml").write_text("mine")
     with pytest.raises(ValueError, match=r"would overwrite .*/web\.yaml: .*--force"):
         examples(tmp_path)
@@ -61,12 +61,12 @@ def test_a_link_is_not_written_through(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["nothing", "../install.sh", ""])
-def test_an_unknown_one_copies_nothing(tmp_path: Path, name: str) -> None:
+def test_unknown_example_copies_nothing(tmp_path: Path, name: str) -> None:
     with pytest.raises(ValueError, match=r"there is no example .*examples` lists them"):
         examples(tmp_path, ["web", name])
     assert not files(tmp_path)
 
 
-def test_an_example_is_not_taken_for_the_folder(tmp_path: Path) -> None:
+def test_example_name_is_rejected_as_the_directory(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="the folder comes first"):
         examples(tmp_path / "web.yaml")

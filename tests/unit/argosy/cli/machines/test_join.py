@@ -23,7 +23,7 @@ from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 TOKEN = f"abcdef.{'0' * 16}.{'a' * 64}"
 
 
-def test_a_node_is_what_its_flags_and_the_control_plane_say(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_node_config_combines_flags_and_cluster_info(monkeypatch: pytest.MonkeyPatch) -> None:
     started: list[ClusterConfig] = []
     info = ClusterInfo("authority", "https://api", ("192.0.2.10:6444",), "10.1.0.0/16", "10.2.0.10", "example.local")
     for module, name, value in (

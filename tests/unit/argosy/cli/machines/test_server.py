@@ -19,7 +19,7 @@ THERE = ClusterConfig("unit", stores=1, port=6443, address="192.0.2.10")
         ({"port": 7443}, "--port 6443, not 7443"),
     ],
 )
-def test_what_it_keeps_for_good_is_refused_by_name(asked: dict[str, Any], said: str) -> None:
+def test_changing_an_immutable_setting_is_rejected(asked: dict[str, Any], said: str) -> None:
     server._check_same(THERE, server.Options(advertise_address="192.0.2.10", stores=1, port=6443))
     with pytest.raises(ValueError, match=f"is there with {said};"):
         server._check_same(THERE, server.Options(**asked))

@@ -48,11 +48,11 @@ def test_only_urls_go_to_the_standard_output(asked: list[object], capsys: pytest
 
 
 @pytest.mark.parametrize("words", [("web", "--url"), ("--url", "web"), ("-n", "default", "--url", "web")])
-def test_minikubes_way_of_asking_is_understood(asked: list[object], words: tuple[str, ...]) -> None:
+def test_minikube_syntax_is_accepted(asked: list[object], words: tuple[str, ...]) -> None:
     service(*words)
     assert asked == [("web", "default", False)]
 
 
-def test_an_api_alone_has_nothing_to_reach(asked: list[object]) -> None:
+def test_service_url_rejects_an_api_only_cluster(asked: list[object]) -> None:
     with pytest.raises(ValueError, match="is an API only"):
         service("url", "web", "--name", "small")

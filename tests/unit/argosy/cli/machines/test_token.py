@@ -21,7 +21,7 @@ def made(monkeypatch: pytest.MonkeyPatch) -> list[dict[str, Any]]:
     return asked
 
 
-def test_a_start_script_has_a_token_that_lasts(made: list[dict[str, Any]]) -> None:
+def test_start_script_token_never_expires(made: list[dict[str, Any]]) -> None:
     flags = (
         "--start-script gce --node-label pool=burst --node-taint spot:NoSchedule --metadata-url http://127.0.0.1:1"
     )
@@ -44,6 +44,6 @@ def test_a_start_script_has_a_token_that_lasts(made: list[dict[str, Any]]) -> No
         ("--node-label pool=burst", "need --start-script"),
     ],
 )
-def test_what_would_fail_at_boot_is_told_now(made: list[dict[str, Any]], flags: str, told: str) -> None:
+def test_invalid_start_script_flags_create_no_token(made: list[dict[str, Any]], flags: str, told: str) -> None:
     result = CliRunner().invoke(app_of(), ["token", "create", *flags.split()])
     assert told in f"{result.exception} {result.output}" and not made

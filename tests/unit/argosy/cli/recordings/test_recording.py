@@ -116,7 +116,7 @@ def test_yaml(path: Path) -> None:
     assert "\x1b" not in done.output
 
 
-def test_changes_and_diff_say_who(show: Show) -> None:
+def test_changes_and_diff_show_the_author(show: Show) -> None:
     assert show("changes --from 3s --to 20s") == [
         "TIME REVISION OBJECT CHANGE BY MESSAGE",
         "4.000s 4 pods/default/web updated status system:node:node-1",
@@ -132,7 +132,7 @@ def test_changes_and_diff_say_who(show: Show) -> None:
     ]
 
 
-def test_events_logs_and_why_and_none_of_it_steers_a_terminal(show: Show) -> None:
+def test_events_logs_and_why_escape_terminal_sequences(show: Show) -> None:
     assert show("events pod/web")[1].endswith(r"Warning BackOff pod/web again \x1b]0;title\x07")
     assert show("logs web --at 6s") == ["5.000s first start"]
     assert show("logs pod/web") == [r"10.000s no <config>\x1b[2J"], "of a pod that is gone"
@@ -141,7 +141,7 @@ def test_events_logs_and_why_and_none_of_it_steers_a_terminal(show: Show) -> Non
     assert "does not exist" in "\n".join(show("why pod/web"))
 
 
-def test_gaps_are_said(show: Show) -> None:
+def test_recording_gaps_are_reported(show: Show) -> None:
     assert show("")[0] == "test_web, cluster shop: from 2027-01-15T08:00:00Z for 30.000s"
     assert show("")[-1] == "28.000s gap of 3.0s: nobody recorded"
     assert show("get ct --at 26s")[0] == "Gap from 25.000s to 28.000s: nobody recorded"
@@ -163,13 +163,13 @@ def test_gaps_are_said(show: Show) -> None:
         ("get pod/web other", "either as `pods NAME NAME` or as"),
     ],
 )
-def test_what_cannot_be_answered_says_why(show: Show, words: str, said: str) -> None:
+def test_invalid_query_is_rejected_with_a_reason(show: Show, words: str, said: str) -> None:
     with pytest.raises(ValueError) as caught:
         show(words)
     assert said in str(caught.value)
 
 
-def test_it_needs_nothing_of_the_cluster_extra(path: Path) -> None:
+def test_show_works_without_the_cluster_extra(path: Path) -> None:
     without = f"import sys; sys.modules.update(dict.fromkeys({sorted(extra.MODULES)})); import argosy.cli.__main__"
     line = [sys.executable, "-c", without, "recording", "show", str(path), "get", "ct"]
     done = subprocess.run(line, capture_output=True, text=True, check=False)

@@ -37,18 +37,18 @@ def ui(*arguments: str) -> None:
         ("run.jsonl --name mine", "either a recording or --name"),
     ],
 )
-def test_flags_that_do_not_go_together(arguments: str, said: str) -> None:
+def test_conflicting_flags_are_rejected(arguments: str, said: str) -> None:
     with pytest.raises(ValueError, match=said):
         ui(*arguments.split())
 
 
-def test_a_cluster_named_by_the_environment_is_not_in_a_recordings_way(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cluster_variable_does_not_conflict_with_a_recording(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ARGOSY_CLUSTER", "mine")
     ui("run.jsonl", "--html", "page.html")
     assert Path("page.html").exists()
 
 
-def test_a_port_that_is_taken() -> None:
+def test_port_in_use_is_rejected() -> None:
     with (
         socket.create_server(("127.0.0.1", 0)) as taken,
         pytest.raises(ValueError, match="without --port a free one"),
@@ -66,7 +66,7 @@ def test_the_token_is_not_on_the_browsers_command_line(tmp_path: Path, monkeypat
     assert "url=http://127.0.0.1:1/#token=secret" in (tmp_path / "open.html").read_text()
 
 
-def test_a_page_is_private_and_without_what_an_older_recording_kept() -> None:
+def test_exported_html_is_private_and_redacts_older_recordings() -> None:
     first, *_ = Run().lines
     for name, text in (("kept", "token=hunter2"), ("clean", "token=(left out)")):
         file.write(name, [first, {"type": "log", "t": first["t"], "source": "stdout", "text": text}])

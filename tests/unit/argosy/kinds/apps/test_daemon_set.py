@@ -23,7 +23,7 @@ def test_daemon_set_defaults_and_columns() -> None:
     }  # fmt: skip
 
 
-def test_a_daemon_set_counts_changes_of_its_template() -> None:
+def test_template_change_increments_the_template_generation() -> None:
     key = "deprecated.daemonset.template.generation"
     kind = kind_of("DaemonSet")
     old = made("DaemonSet", {"spec": workload_spec()})

@@ -95,7 +95,7 @@ def test_stateful_set_rules(change: JsonObject, failure: str) -> None:
     assert failure in failures("StatefulSet", {"spec": {**mounting_spec(), **change}})
 
 
-def test_of_a_stateful_set_only_some_fields_change() -> None:
+def test_only_some_stateful_set_fields_are_mutable() -> None:
     old = made("StatefulSet", {"spec": mounting_spec()})
     for change in (
         {"replicas": 5}, {"ordinals": {"start": 1}}, {"updateStrategy": {"type": "OnDelete"}},
@@ -112,7 +112,7 @@ def test_of_a_stateful_set_only_some_fields_change() -> None:
         assert changes("StatefulSet", {"spec": {**old["spec"], **refused}}, old) == [message]
 
 
-def test_host_name_and_subdomain_of_the_template_are_the_controllers_to_set() -> None:
+def test_template_hostname_and_subdomain_are_not_validated() -> None:
     spec = workload_spec()
     spec["template"]["spec"] |= {"hostname": "Not_A_Label", "subdomain": "Not_A_Label"}
     assert failures("StatefulSet", {"spec": spec}) == []

@@ -33,7 +33,7 @@ def test_certificate_requests() -> None:
         assert "may not modify existing" in str(kind.validate_status_update({}, issued)[0])
 
 
-def test_decisions_on_certificates_are_said_once_and_stay() -> None:
+def test_approval_conditions_are_unique_and_cannot_be_removed() -> None:
     kind = kind_of("CertificateSigningRequest")
     approve, change = kind.validate_subresources["approval"], kind.validate_status_update
 

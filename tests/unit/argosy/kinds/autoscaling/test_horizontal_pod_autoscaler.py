@@ -121,7 +121,7 @@ def test_rules(spec: dict[str, Any], failure: str) -> None:
     assert failures(**spec)[0] == failure
 
 
-def test_every_source_passes() -> None:
+def test_every_metric_source_is_valid() -> None:
     assert failures(metrics=[CPU, MEMORY, QUEUE, HITS, REQUESTS, SIDECAR]) == []
 
 
@@ -140,7 +140,7 @@ def test_columns() -> None:
     assert (cell(obj, "MinPods"), cell(obj, "MaxPods"), cell(obj, "Replicas")) == ("1", 3, 2)
 
 
-def test_the_older_version_shows_cpu_and_keeps_the_rest_in_annotations() -> None:
+def test_v1_shows_cpu_and_keeps_other_fields_in_annotations() -> None:
     obj = hpa(metrics=[CPU, QUEUE], behavior={"scaleUp": {"selectPolicy": "Min"}})
     obj["status"] = {
         "desiredReplicas": 2,
@@ -157,7 +157,7 @@ def test_the_older_version_shows_cpu_and_keeps_the_rest_in_annotations() -> None
     assert V1.to_storage(old) == obj
 
 
-def test_what_cannot_be_read_in_annotations_is_dropped() -> None:
+def test_malformed_v1_annotations_are_dropped() -> None:
     old = {**hpa(targetCPUUtilizationPercentage=50), "apiVersion": "autoscaling/v1"}
     old["metadata"] = {**old["metadata"], "annotations": {"autoscaling.alpha.kubernetes.io/metrics": "{", "a": "b"}}
     new = V1.to_storage(old)
@@ -166,7 +166,7 @@ def test_what_cannot_be_read_in_annotations_is_dropped() -> None:
 
 
 @given(st.permutations([CPU, MEMORY, QUEUE, HITS, REQUESTS, SIDECAR]), st.integers(0, 6))
-def test_both_versions_say_the_same(metrics: list[JsonObject], count: int) -> None:
+def test_v1_conversion_round_trips(metrics: list[JsonObject], count: int) -> None:
     chosen = sorted(metrics[:count], key=lambda item: item is not CPU)  # v1 puts its own CPU target first
     obj = hpa(**({"metrics": chosen} if chosen else {}))
     assert V1.to_storage(V1.from_storage(obj)) == obj
@@ -184,7 +184,7 @@ def test_both_versions_say_the_same(metrics: list[JsonObject], count: int) -> No
         ("a/b/c", "ReplicationController", "unexpected GroupVersion string: a/b/c"),
     ],
 )
-def test_the_target_has_an_api_group(version: str, kind: str, complaint: str) -> None:
+def test_scale_target_api_version_is_validated(version: str, kind: str, complaint: str) -> None:
     obj = hpa(scaleTargetRef={"apiVersion": version, "kind": kind, "name": "web"})
     wanted = [f'spec.scaleTargetRef.apiVersion: Invalid value: "{version}": {complaint}'] if complaint else []
     assert [str(error) for error in KIND.validate_create(obj)] == wanted

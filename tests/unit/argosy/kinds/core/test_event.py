@@ -4,7 +4,7 @@
 from tests.unit.argosy.kinds.rules import THEN, cells, kind_of
 
 
-def test_events_are_two_views_of_one() -> None:
+def test_core_and_events_api_share_one_object() -> None:
     kind = kind_of("Event")
     core = {
         "apiVersion": "v1", "kind": "Event", "metadata": {"name": "e"}, "message": "m", "reason": "r", "type": "Normal",

@@ -13,7 +13,7 @@ def test_leases() -> None:
     assert not kind_of("Lease").unconditional_update
 
 
-def test_new_leases_go_without_coordinated_election() -> None:
+def test_new_leases_drop_coordinated_election_fields() -> None:
     election = {"strategy": "OldestEmulationVersion", "preferredHolder": "b"}
     assert made("Lease", {"spec": {"holderIdentity": "a", **election}})["spec"] == {"holderIdentity": "a"}
     assert updated("Lease", {"spec": {"strategy": "x/y"}}, {"spec": {}})["spec"] == {}

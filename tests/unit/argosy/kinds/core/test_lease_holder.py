@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.kinds.core import lease
 
 
-def test_a_lease_may_be_held_by_nobody():
+def test_lease_without_a_holder_is_valid():
     """A leader that ends in order gives its lease back so."""
 
     def found(**spec):

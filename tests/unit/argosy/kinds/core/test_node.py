@@ -22,7 +22,7 @@ def test_node_columns() -> None:
     assert kind_of("Node").fields["spec.unschedulable"](obj) == "true"
 
 
-def test_node_gives_its_capacity_when_it_says_nothing_else() -> None:
+def test_allocatable_defaults_to_capacity() -> None:
     obj = {"metadata": {"name": "n"}, "status": {"capacity": {"cpu": "4000m", "memory": "1024Mi"}}}
     kind_of("Node").default(obj)
     assert obj["status"]["allocatable"] == obj["status"]["capacity"] == {"cpu": "4", "memory": "1Gi"}

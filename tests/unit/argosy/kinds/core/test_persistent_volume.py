@@ -24,7 +24,7 @@ def volume(**spec: Any) -> JsonObject:
     }
 
 
-def test_a_volume_is_retained_pending_and_a_file_system() -> None:
+def test_pv_defaults() -> None:
     new = made(
         "PersistentVolume", {"metadata": {"name": "x", "creationTimestamp": "2026-01-01T00:00:00Z"}, **volume()}
     )
@@ -45,7 +45,7 @@ def test_a_volume_is_retained_pending_and_a_file_system() -> None:
         ({"phase": "Pending"}, "then"),
     ],
 )
-def test_a_volume_says_when_its_phase_changed(status: JsonObject, moment: str) -> None:
+def test_status_update_sets_last_phase_transition_time(status: JsonObject, moment: str) -> None:
     new, old = {"status": dict(status)}, {"status": {"phase": "Pending", "lastPhaseTransitionTime": "then"}}
     kind_of("PersistentVolume").prepare_status_update(new, old, "now")
     assert new["status"] == {"phase": status["phase"], "lastPhaseTransitionTime": moment}
@@ -65,7 +65,7 @@ def test_a_volume_says_when_its_phase_changed(status: JsonObject, moment: str) -
         ({"wwids": ["a"], "lun": 256}, []),
     ],
 )
-def test_volumes_of_fibre_channel(source: JsonObject, expected: list[str]) -> None:
+def test_fibre_channel_validation(source: JsonObject, expected: list[str]) -> None:
     assert failures("PersistentVolume", volume(hostPath=None, fc=source)) == expected
 
 
@@ -94,7 +94,7 @@ def test_volume_rules(change: JsonObject, failure: str) -> None:
     assert failure in failures("PersistentVolume", volume(**change))
 
 
-def test_a_volume_keeps_its_source_mode_and_node() -> None:
+def test_pv_source_mode_and_node_affinity_are_immutable() -> None:
     old = made("PersistentVolume", volume(nodeAffinity=AFFINITY))
     other = made(
         "PersistentVolume", volume(nodeAffinity={"required": {}}, hostPath={"path": "/e"}, volumeMode="Block")

@@ -12,7 +12,7 @@ from argosy.objects.types import JsonObject
 from tests.unit.argosy.kinds.rules import cells, changes, failures, made
 
 
-def test_a_claim_is_filled_from_what_its_fields_can_name() -> None:
+def test_data_source_and_data_source_ref_are_normalized() -> None:
     def sources(**spec: JsonObject) -> JsonObject:
         return {
             key: value for key, value in made("PersistentVolumeClaim", {"spec": spec})["spec"].items() if "S" in key
@@ -35,7 +35,7 @@ def claim(status: JsonObject | None = None, annotations: JsonObject | None = Non
     return {"metadata": {"name": "x", "annotations": annotations or {}}, "spec": full, "status": status or {}}
 
 
-def test_a_claim_that_selects_nothing_gets_no_selector_later() -> None:
+def test_empty_selector_cannot_be_added_to_a_pvc() -> None:
     complaint = changes("PersistentVolumeClaim", claim(selector={}), claim())
     assert complaint == [
         "spec: Forbidden: spec is immutable after creation except resources.requests and volumeAttributesClassName "
@@ -44,7 +44,7 @@ def test_a_claim_that_selects_nothing_gets_no_selector_later() -> None:
     assert changes("PersistentVolumeClaim", claim(selector={}), claim(selector={})) == []
 
 
-def test_a_claim_is_pending_and_its_sources_agree() -> None:
+def test_new_pvc_is_pending_with_matching_data_sources() -> None:
     new = made(
         "PersistentVolumeClaim", claim({"phase": "Bound"}, dataSource={"kind": "PersistentVolumeClaim", "name": "o"})
     )
@@ -102,7 +102,7 @@ BOUND = {"phase": "Bound", "capacity": {"storage": "1Gi"}}
         (claim(annotations={storage.BETA_CLASS: "b"}), claim(annotations={storage.BETA_CLASS: "a"}), [f'metadata.annotations[{storage.BETA_CLASS}]: Invalid value: "b": field is immutable']),
     ],
 )  # fmt: skip
-def test_what_may_change_of_a_claim(new: JsonObject, old: JsonObject, expected: list[str]) -> None:
+def test_pvc_update_validation(new: JsonObject, old: JsonObject, expected: list[str]) -> None:
     assert changes("PersistentVolumeClaim", new, old) == expected
 
 
@@ -118,7 +118,7 @@ def test_claim_columns() -> None:
 
 
 @pytest.mark.parametrize("none", [{}, {"volumeAttributesClassName": ""}])
-def test_an_attributes_class_can_be_taken_back_until_it_is_applied(none: JsonObject) -> None:
+def test_volume_attributes_class_can_be_unset_until_applied(none: JsonObject) -> None:
     def said(**status: str) -> list[str]:
         old = {"spec": {"volumeAttributesClassName": "gold"}, "status": {"phase": "Bound", **status}}
         return changes("PersistentVolumeClaim", {**old, "spec": none}, old)

@@ -5,7 +5,7 @@ import base64
 from tests.unit.argosy.kinds.rules import changes, failures, made
 
 
-def test_secret_takes_string_data_in() -> None:
+def test_string_data_is_merged_into_data() -> None:
     obj = made("Secret", {"stringData": {"a": "hello", "b": "new"}, "data": {"b": "b2xk", "c": "Yw=="}})
     assert obj["type"] == "Opaque"
     assert "stringData" not in obj

@@ -61,7 +61,7 @@ def test_service_rules(spec: JsonObject, failure: str) -> None:
     assert failure in failures("Service", {"spec": spec})
 
 
-def test_service_keeps_what_was_allocated() -> None:
+def test_update_keeps_allocated_service_fields() -> None:
     old = {
         "spec": {
             "type": "NodePort", "clusterIP": "10.96.0.9", "clusterIPs": ["10.96.0.9"], "ipFamilies": ["IPv4"],
@@ -102,7 +102,7 @@ def test_service_columns(spec: JsonObject, status: JsonObject, expected: tuple[s
     assert (shown["Cluster-IP"], shown["External-IP"], shown["Port(s)"]) == expected
 
 
-def test_a_port_keeps_its_number_on_the_nodes_by_its_name() -> None:
+def test_update_keeps_node_ports_by_port_name() -> None:
     kind = KINDS.resource("", "services")
     assert kind is not None
     before, after = (

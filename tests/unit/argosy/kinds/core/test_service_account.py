@@ -4,7 +4,7 @@ from argosy.kinds import ALL
 from argosy.objects.types import JsonObject
 
 
-def test_a_service_account_names_secrets_and_says_no_more() -> None:
+def test_secret_references_keep_only_the_name() -> None:
     (kind,) = (item for item in ALL if item.kind == "ServiceAccount")
     account: JsonObject = {"secrets": [{"name": "a", "kind": "Secret", "namespace": "b"}]}
     kind.prepare_create(account)

@@ -6,7 +6,7 @@ from argosy.kinds.extensions.crd_validation import name_shared
 from argosy.objects.errors import required
 
 
-def test_a_definitions_errors_name_a_shared_part_as_upstream_does() -> None:
+def test_shared_schema_errors_use_upstreams_field_path() -> None:
     one, other = {"schema": {"a": 1}}, {"schema": {"a": 2}}
     errors = [required("spec.versions[0].schema.openAPIV3Schema.type"), required("spec.versions[0].name")]
     assert [error.field for error in name_shared(errors, {"versions": [one]})] == [

@@ -3,7 +3,7 @@
 from argosy.kinds import KINDS
 
 
-def test_a_definition_stores_one_version_of_a_name() -> None:
+def test_stored_versions_must_include_the_storage_version() -> None:
     kind = KINDS.resource("apiextensions.k8s.io", "customresourcedefinitions")
     assert kind is not None
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
@@ -17,7 +17,7 @@ def test_a_definition_stores_one_version_of_a_name() -> None:
     assert found == [[], ['status.storedVersions: Invalid value: ["v1"]: must have the storage version v1']]
 
 
-def test_authorities_of_a_webhook_count_where_it_converts() -> None:
+def test_ca_bundle_is_validated_only_for_webhook_conversion() -> None:
     kind = KINDS.resource("apiextensions.k8s.io", "customresourcedefinitions")
     assert kind is not None
     old = {"spec": {"group": "e.com", "names": {"plural": "as"}}}

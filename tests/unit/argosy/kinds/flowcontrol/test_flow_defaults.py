@@ -5,7 +5,7 @@ from argosy.kinds.flowcontrol.flow_defaults import initial_objects
 from argosy.objects import meta
 
 
-def test_what_a_cluster_starts_with_is_valid_as_it_is() -> None:
+def test_bootstrap_flow_control_objects_are_defaulted_and_valid() -> None:
     for obj in initial_objects():
         kind = KINDS.kind("flowcontrol.apiserver.k8s.io", obj["kind"])
         assert kind is not None

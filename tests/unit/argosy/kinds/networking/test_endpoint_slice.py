@@ -7,7 +7,7 @@ from argosy.objects.types import JsonObject
 from tests.unit.argosy.kinds.rules import failures, kind_of, made
 
 
-def test_an_endpoint_slice_says_nothing_that_dns_and_proxies_cannot_use() -> None:
+def test_endpoint_and_port_validation() -> None:
     def found(endpoint: JsonObject, address_type: str = "IPv4", **port: object) -> list[str]:
         endpoint.setdefault("addresses", ["10.0.0.1"])
         ports = [{"protocol": "TCP", **port}]
@@ -34,7 +34,7 @@ def test_an_endpoint_slice_says_nothing_that_dns_and_proxies_cannot_use() -> Non
     ]
 
 
-def test_slices_drop_the_old_topology_and_always_have_conditions() -> None:
+def test_deprecated_topology_is_dropped_and_address_type_is_validated() -> None:
     endpoint = {"addresses": ["10.0.0.1"], "deprecatedTopology": {"a": "b"}}
     slice_ = made("EndpointSlice", {"addressType": "IPv4", "endpoints": [endpoint]})
     assert slice_["endpoints"] == [{"addresses": ["10.0.0.1"]}]
@@ -43,7 +43,7 @@ def test_slices_drop_the_old_topology_and_always_have_conditions() -> None:
     ) == ['addressType: Unsupported value: "IP": supported values: "FQDN", "IPv4", "IPv6"']
 
 
-def test_new_addresses_of_slices_are_of_their_type_and_in_the_usual_form() -> None:
+def test_new_addresses_must_match_the_type_and_be_canonical() -> None:
     def slice_(*addresses: str, kind: str = "IPv6") -> JsonObject:
         return {"addressType": kind, "endpoints": [{"addresses": list(addresses)}]}
 

@@ -37,6 +37,6 @@ PATH = "Invalid path (regex used for validation is '[A-Za-z0-9/\\-._~%!$&'()*+,;
         ),
     ],
 )
-def test_ingress_classes_name_who_serves_them(spec: JsonObject, expected: list[str]) -> None:
+def test_ingress_class_spec_validation(spec: JsonObject, expected: list[str]) -> None:
     said = failures("IngressClass", {"spec": spec})
     assert [text.partition(": a lowercase")[0] for text in said] == expected

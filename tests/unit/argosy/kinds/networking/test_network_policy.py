@@ -14,7 +14,7 @@ def made(**spec: Any) -> JsonObject:
     return obj
 
 
-def test_directions_and_protocols_are_filled_in() -> None:
+def test_policy_types_and_protocols_are_defaulted() -> None:
     assert made()["spec"]["policyTypes"] == ["Ingress"]
     spec = made(egress=[{"ports": [{"port": 53}]}])["spec"]
     assert spec["policyTypes"] == ["Ingress", "Egress"]
@@ -49,7 +49,7 @@ PEER = "spec.egress[0].to[0]"
         ({"podSelector": {"matchExpressions": [{"key": "a", "operator": "Is"}]}}, "not a valid selector operator"),
     ],
 )
-def test_what_upstream_refuses_is_refused(spec: JsonObject, expected: str) -> None:
+def test_invalid_policy_is_rejected_with_upstreams_message(spec: JsonObject, expected: str) -> None:
     assert expected in "\n".join(str(error) for error in NETWORK_POLICY.validate(made(**spec)))
 
 

@@ -3,7 +3,7 @@
 from argosy.kinds import KINDS
 
 
-def test_an_init_container_may_say_how_it_is_resized() -> None:
+def test_init_container_resize_policy_cannot_be_restart_container() -> None:
     """But not that it starts again for it, unless it is a sidecar."""
     kind = KINDS.resource("", "pods")
     assert kind is not None

@@ -88,7 +88,7 @@ def test_limits_become_requests_in_canonical_form() -> None:
     assert got == {"limits": {"cpu": "500m", "memory": "1Gi"}, "requests": {"memory": "512Mi", "cpu": "500m"}}
 
 
-def test_host_network_claims_the_ports() -> None:
+def test_host_network_defaults_host_ports() -> None:
     obj = pod({"hostNetwork": True}, ports=[{"containerPort": 80}])
     assert obj["spec"]["containers"][0]["ports"][0]["hostPort"] == 80
 
@@ -335,7 +335,7 @@ def whole(own: JsonObject, **container: Any) -> JsonObject:
     return pod({"resources": own}, resources=container)["spec"]["resources"]
 
 
-def test_a_pod_may_ask_for_itself() -> None:
+def test_pod_level_resource_defaults() -> None:
     assert whole({"limits": {"cpu": "2", "memory": "1024Mi"}}) == {
         "limits": {"cpu": "2", "memory": "1Gi"},
         "requests": {"cpu": "2", "memory": "1Gi"},
@@ -346,7 +346,7 @@ def test_a_pod_may_ask_for_itself() -> None:
     assert pod({"resources": {"limits": limits}})["status"]["qosClass"] == "Guaranteed"
 
 
-def test_such_a_pod_is_limited_to_the_huge_pages_of_its_containers() -> None:
+def test_pod_level_huge_page_limits_default_from_containers() -> None:
     pages = {"hugepages-2Mi": "4Mi"}
     found = whole({"requests": {"cpu": "1"}}, limits={"cpu": "1", **pages})
     assert found == {"limits": pages, "requests": {"cpu": "1", **pages}}
@@ -367,19 +367,19 @@ def test_such_a_pod_is_limited_to_the_huge_pages_of_its_containers() -> None:
          'spec.resources.requests: Invalid value: "2": must be less than or equal to cpu limit of 1'),
     ],
 )  # fmt: skip
-def test_what_a_pod_asks_for_itself_agrees_with_its_containers(
+def test_pod_level_resources_are_validated_against_containers(
     own: JsonObject, container: JsonObject, failure: str
 ) -> None:
     assert failure in failures({"resources": own}, resources=container)
 
 
-def test_containers_may_restart_by_rules_of_their_own() -> None:
+def test_container_restart_policy_rules_are_accepted() -> None:
     rules = [{"action": "Restart", "exitCodes": {"operator": "NotIn", "values": [0]}}]
     own = {"restartPolicy": "Never", "restartPolicyRules": rules}
     assert failures({"initContainers": [{"name": "i", "image": "i", **own}]}, **own) == []
 
 
-def test_a_full_pod_is_fine() -> None:
+def test_fully_specified_pod_is_valid() -> None:
     spec = {
         "serviceAccountName": "default",
         "initContainers": [
@@ -420,7 +420,7 @@ def changes(old: JsonObject, **spec: Any) -> list[str]:
     return [str(error) for error in POD.validate_update(new, old)]
 
 
-def test_what_may_change() -> None:
+def test_pod_update_validation() -> None:
     old = pod()
     image = [{**old["spec"]["containers"][0], "image": "i:2"}]
     toleration = [{"key": "a", "operator": "Exists"}]
@@ -448,7 +448,7 @@ def test_what_may_change() -> None:
     assert changes(old, nodeSelector={"a": "b"}) != []
 
 
-def test_a_negative_grace_period_is_the_shortest() -> None:
+def test_negative_grace_period_becomes_one_second() -> None:
     old = pod({"terminationGracePeriodSeconds": -1})
     assert old["spec"]["terminationGracePeriodSeconds"] == 1
     new = {**old, "spec": {**old["spec"], "terminationGracePeriodSeconds": -7}}
@@ -483,7 +483,7 @@ def test_status_rules() -> None:
         ({}, {"restartPolicy": "Never", "restartPolicyRules": [rule("RestartAllContainers", 7)]}, True),
     ],
 )
-def test_a_status_may_say_that_a_container_started_again(
+def test_status_allows_a_restart_only_if_restart_rules_do(
     container: JsonObject, others: JsonObject, may: bool
 ) -> None:
     """By rules for exit codes, too, where the pod's policy is Never (upstream's `ContainerShouldRestart`)."""
@@ -494,7 +494,7 @@ def test_a_status_may_say_that_a_container_started_again(
     assert (POD.validate_status_update({**old, "status": back}, old) == []) is may
 
 
-def test_only_new_pods() -> None:
+def test_ephemeral_containers_cannot_be_set_on_create() -> None:
     assert [str(error) for error in POD.validate_create(pod({"ephemeralContainers": [{"name": "e"}]}))] == [
         "spec.ephemeralContainers: Forbidden: cannot be set on create"
     ]
@@ -645,9 +645,7 @@ ASKED = "spec.containers[0].resources.claims"
         ([], [{"name": "x"}], ["must be one of the names in pod.spec.resourceClaims which is empty"]),
     ],
 )  # fmt: skip
-def test_claims_of_devices_are_checked(
-    claims: list[JsonObject], asked: list[JsonObject], failures: list[str]
-) -> None:
+def test_resource_claim_validation(claims: list[JsonObject], asked: list[JsonObject], failures: list[str]) -> None:
     container = {"name": "c", "image": "i", "resources": {"claims": asked}}
     found = [
         str(error)

@@ -57,7 +57,7 @@ SHARED = "https://{account-name}.blob.core.windows.net/{container-name}/{disk-na
         ),
     ],
 )
-def test_what_is_missing(name: str, source: dict[str, Any], expected: list[str]) -> None:
+def test_missing_required_volume_fields_are_rejected(name: str, source: dict[str, Any], expected: list[str]) -> None:
     volumes = [{"name": "v", name: source}]
     pod = {"spec": {"containers": [{"name": "c", "image": "a"}], "volumes": volumes}}
     assert failures("Pod", pod) == [f"spec.volumes[0].{text}" for text in expected]
@@ -100,7 +100,9 @@ def _iscsi(more: str) -> list[str]:
         ),
     ],
 )
-def test_what_is_wrong(name: str, source: dict[str, Any], of_pod: list[str], persistent: list[str]) -> None:
+def test_invalid_volume_fields_are_rejected(
+    name: str, source: dict[str, Any], of_pod: list[str], persistent: list[str]
+) -> None:
     volumes = [{"name": "v", name: source}]
     pod = {"spec": {"containers": [{"name": "c", "image": "a"}], "volumes": volumes}}
     assert failures("Pod", pod) == [f"spec.volumes[0].{text}" for text in of_pod]

@@ -27,7 +27,7 @@ def complaints(new, old):
     return [str(error) for error in validate_resize(apply_resize(new, old), old)]
 
 
-def test_cpu_and_memory_may_grow_and_shrink_and_limits_may_come():
+def test_resize_may_change_cpu_and_memory_and_add_limits():
     old = pod(container(), container("d", {"requests": {"cpu": "1"}}))
     more = {"requests": {"cpu": "150m", "memory": "32Mi"}, "limits": {"cpu": "1", "memory": "64Mi"}}
     new = pod(container(resources=more), container("d", {"requests": {"cpu": "500m"}, "limits": {"cpu": "2"}}))
@@ -35,7 +35,7 @@ def test_cpu_and_memory_may_grow_and_shrink_and_limits_may_come():
     assert apply_resize(new, old)["spec"]["containers"][0]["resources"] == more
 
 
-def test_only_resources_and_policies_are_taken():
+def test_resize_ignores_fields_other_than_resources_and_policies():
     old = pod(container())
     new = pod(container(image="other", env=[{"name": "a"}]), nodeName="n", activeDeadlineSeconds=5)
     new["metadata"] = {"name": "p", "labels": {"a": "b"}}
@@ -43,7 +43,7 @@ def test_only_resources_and_policies_are_taken():
     assert apply_resize(new, old) == old
 
 
-def test_nothing_that_is_set_may_be_removed():
+def test_resize_cannot_remove_requests_or_limits():
     new = pod(container(resources={"requests": {"cpu": "100m"}}))
     assert complaints(new, pod(container())) == [
         "spec.containers[0].resources.requests: Forbidden: resource requests cannot be removed",
@@ -59,7 +59,7 @@ def test_nothing_that_is_set_may_be_removed():
         ({}, {"requests": {"cpu": "1"}}, "BestEffort"),
     ],
 )
-def test_the_qos_class_stays(before, after, shown):
+def test_resize_cannot_change_the_qos_class(before, after, shown):
     old = pod(container(resources=before))
     assert complaints(pod(container(resources=after)), old) == [
         f'spec: Invalid value: "{shown}": Pod QOS Class may not change as a result of resizing'

@@ -28,7 +28,7 @@ def complaint(**changes: object) -> str:
     return failure.message.removeprefix(f"Forbidden: {IMMUTABLE}\n")
 
 
-def test_changes_far_from_each_other_are_told_apart() -> None:
+def test_diff_shows_distant_changes_in_separate_hunks() -> None:
     said = complaint(hostname="x", nodeSelector={"b": "<1>", "a": "2"}, dnsPolicy="Default")
     assert said == (
         "@@ -44,8 +44,11 @@\n"
@@ -57,7 +57,7 @@ def test_changes_far_from_each_other_are_told_apart() -> None:
     )
 
 
-def test_the_image_may_change_and_is_not_told() -> None:
+def test_diff_omits_the_mutable_image() -> None:
     container = {"name": "a", "image": "b", "resources": {"limits": {"memory": "1Gi", "cpu": "1"}}}
     new: JsonObject = {"spec": {"containers": [{**container, "env": [{"name": "A", "value": "1"}]}]}}
     POD.default(new)
@@ -80,16 +80,16 @@ def test_the_image_may_change_and_is_not_told() -> None:
     )
 
 
-def test_every_struct_of_the_table_is_there() -> None:
+def test_every_referenced_go_struct_is_defined() -> None:
     structs = go_form._structs()
     assert {field.kind for fields in structs.values() for field in fields if field.kind} <= structs.keys()
 
 
-def test_false_is_not_nothing_where_upstream_tells_them_apart() -> None:
+def test_diff_distinguishes_false_from_unset() -> None:
     assert '+  "HostUsers": false,\n' in complaint(securityContext={}, hostUsers=False)
 
 
-def test_the_addresses_of_a_pod_agree() -> None:
+def test_pod_ip_and_pod_ips_are_kept_in_sync() -> None:
     """Some node agents write one of the two fields only."""
     for given in (
         {"podIP": "10.0.0.1"},

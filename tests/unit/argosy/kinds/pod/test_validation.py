@@ -180,12 +180,12 @@ TAKEN = [
 
 
 @pytest.mark.parametrize(("given", "words"), REFUSED, ids=[words for _, words in REFUSED])
-def test_a_pod_whose_parts_do_not_go_together_is_refused(given, words):
+def test_inconsistent_pod_spec_is_rejected(given, words):
     assert any(words in text for text in told(given)), told(given)
 
 
 @pytest.mark.parametrize("given", TAKEN)
-def test_their_valid_neighbours_are_taken(given):
+def test_consistent_pod_spec_is_accepted(given):
     assert told(given) == []
 
 
@@ -195,7 +195,7 @@ def test_a_templates_annotations_are_held_to_the_same_rules():
     assert [error.field for error in validate_template(template, "t")] == [f"t.annotations[{COST}]"]
 
 
-def test_a_new_pods_selectors_get_its_own_values_of_their_label_keys_once():
+def test_match_label_keys_are_merged_into_selectors_once():
     apart = term(matchLabelKeys=["absent"], mismatchLabelKeys=["app"])
     made = created(pod(topologySpreadConstraints=[spread()], affinity={"podAntiAffinity": {REQUIRED: [apart]}}))
     spec = made["spec"]
@@ -217,7 +217,7 @@ def test_an_apparmor_annotation_becomes_the_containers_field_with_a_warning():
 
 @pytest.mark.parametrize("key", [APPARMOR + "c", MIRROR])
 @pytest.mark.parametrize("validate", [POD.validate_update, POD.validate_status_update])
-def test_annotations_that_a_pod_was_started_by_do_not_change(key, validate):
+def test_special_pod_annotations_are_immutable(key, validate):
     plain = created(pod())
     marked = {**plain, "metadata": {"annotations": {key: "unconfined"}}}
     assert "may not add" in validate(marked, plain)[0].message
@@ -246,11 +246,11 @@ GATED = [
 
 
 @pytest.mark.parametrize(("old", "new", "words"), GATED)
-def test_the_nodes_of_a_gated_pod_can_become_fewer(old, new, words):
+def test_gated_pods_node_constraints_can_only_be_narrowed(old, new, words):
     assert [words in error.message for error in POD.validate_update(new, old)] == [True] * bool(words)
 
 
-def test_a_bound_pod_is_nominated_for_no_node():
+def test_bound_pod_cannot_have_a_nominated_node():
     old = created(pod(nodeName="n"))
     (error,) = POD.validate_status_update({**old, "status": {**old["status"], "nominatedNodeName": "m"}}, old)
     assert error.message == "Forbidden: may not be set on pods that are already bound to a node"

@@ -18,7 +18,7 @@ def test_priority_classes() -> None:
     ]
 
 
-def test_a_priority_class_is_judged_when_it_is_made_and_never_counts() -> None:
+def test_priority_class_is_validated_on_create_and_keeps_generation_one() -> None:
     kind, obj = kind_of("PriorityClass"), made("PriorityClass", {"value": 5, "preemptionPolicy": "Some"})
     assert obj["metadata"]["generation"] == 1
     assert not kind.has_generation

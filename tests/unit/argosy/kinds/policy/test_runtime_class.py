@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.unit.argosy.kinds.rules import failures
 
 
-def test_a_runtime_class_says_where_it_runs() -> None:
+def test_runtime_class_scheduling_validation() -> None:
     scheduling = {"nodeSelector": {"a": "-"}, "tolerations": [{"operator": "Exists", "value": "v"}]}
     said = failures("RuntimeClass", {"handler": "h", "scheduling": scheduling})
     assert [text.partition(":")[0] for text in said] == [
@@ -14,7 +14,7 @@ def test_a_runtime_class_says_where_it_runs() -> None:
     ]
 
 
-def test_a_runtime_classes_overhead_is_that_of_a_container() -> None:
+def test_runtime_class_overhead_validation() -> None:
     toleration = {"key": "a", "operator": "Exists"}
     obj = {
         "handler": "",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.unit.argosy.kinds.rules import failures, kind_of, made, updated
 
 
-def test_a_csi_driver_counts_its_changes_from_the_first() -> None:
+def test_csi_driver_generation_dropped_fields_and_warnings() -> None:
     old = made("CSIDriver", {"spec": {"preventPodSchedulingIfMissing": True}})
     assert "generation" not in old["metadata"]
     assert "preventPodSchedulingIfMissing" not in old["spec"]

@@ -6,7 +6,7 @@ from argosy.objects import storage
 from tests.unit.argosy.kinds.rules import cells, changes, failures, made
 
 
-def test_a_storage_class_wants_each_topology_once() -> None:
+def test_duplicate_allowed_topologies_are_rejected() -> None:
     term = {"matchLabelExpressions": [{"key": "a", "values": ["b"]}]}
     assert failures("StorageClass", {"provisioner": "p", "allowedTopologies": [term]}) == []
     assert failures("StorageClass", {"provisioner": "p", "allowedTopologies": [{}, term, term]}) == [

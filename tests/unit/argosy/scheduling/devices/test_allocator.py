@@ -76,13 +76,13 @@ def test_devices_go_in_the_order_of_pools_and_slices_and_once() -> None:
     assert [node.gives(option(2)), node.gives(), node.gives(), node.gives()] == ["d0 d1", "d2", "late", None]
 
 
-def test_an_earlier_request_gives_way_to_a_later_claim() -> None:
+def test_allocator_backtracks_to_satisfy_a_later_claim() -> None:
     node = Node(resource_slice("s", device("big", size=2), device("small", size=1)))
     found = node.allocate(claim("any"), claim("picky", option(1, has("size", 2))))
     assert [claims.results(each)[0]["device"] for each in found] == ["small", "big"]
 
 
-def test_a_pool_counts_by_its_newest_generation_and_only_whole() -> None:
+def test_only_the_newest_complete_pool_generation_is_used() -> None:
     node = Node(resource_slice("old", "d0"), resource_slice("new", "d1", generation=2, of=2))
     assert node.gives() is None
     with pytest.raises(
@@ -96,7 +96,7 @@ def test_a_pool_counts_by_its_newest_generation_and_only_whole() -> None:
     assert node.gives(option(None)) == "d1 d2"
 
 
-def test_all_devices_are_at_least_one_and_all_free_and_of_this_node() -> None:
+def test_allocation_mode_all_needs_every_matching_local_device_free() -> None:
     node = Node(resource_slice("s", "d0", "d1", pool="p", of=2), resource_slice("t", "far", node="b", pool="p", of=2))
     assert node.gives(option(None, "false")) is None
     assert node.gives(option(None), option(1)) is None
@@ -110,7 +110,7 @@ def test_a_failed_alternative_for_all_devices_leaves_none_taken() -> None:
     assert Node().gives([option(None), option(1)]) is None
 
 
-def test_a_claim_has_32_devices_and_no_more() -> None:
+def test_claim_is_limited_to_32_devices() -> None:
     many = resource_slice("s", *(f"d{number}" for number in range(40)))
     assert len(Node(many).gives(option(32)).split()) == 32
     assert len(Node(many).gives(option(30), [option(3), option(2)]).split()) == 32
@@ -118,7 +118,7 @@ def test_a_claim_has_32_devices_and_no_more() -> None:
         Node(many).gives(option(None))
 
 
-def test_admin_access_takes_nothing_and_has_each_device_once() -> None:
+def test_admin_access_ignores_use_but_allocates_each_device_once() -> None:
     node = Node(resource_slice("s", "d0", "d1"))
     assert node.gives(option(2, adminAccess=True)) == node.gives(option(2)) == "d0 d1"
     assert node.gives(option(1, adminAccess=True), option(1, adminAccess=True)) == "d0 d1"
@@ -148,7 +148,7 @@ def test_taints_keep_devices_from_requests_that_do_not_tolerate_them() -> None:
     assert (result["device"], result["tolerations"]) == ("d1", tolerations)
 
 
-def test_the_error_of_a_selector_counts_when_the_search_comes_to_its_device() -> None:
+def test_selector_error_is_raised_only_when_its_device_is_reached() -> None:
     node = Node(resource_slice("s", device("d0", size=1), "bare"), classes=[device_class("sized", has("size", 1))])
     assert node.gives(option(deviceClassName="sized")) == "d0"
     with pytest.raises(AllocationError, match=r"^class sized: selector #0: CEL runtime error: no such key: size$"):
@@ -173,7 +173,7 @@ def test_partitions_exclude_each_other_by_their_counters() -> None:
     assert Node(*card()).gives(option(None, has("size", 4))) == "half0 half1"
 
 
-def test_a_candidate_that_is_turned_down_draws_on_no_counter() -> None:
+def test_rejected_candidate_consumes_no_counters() -> None:
     tainted = device("bad", {"memory": 8}, {"taints": [{"key": "k", "effect": "NoSchedule"}]}, size=8)
     assert Node(*card(tainted)).gives() == "whole"
     assert Node(*card(device("other", {"memory": 4}))).gives(
@@ -253,7 +253,7 @@ def test_capacity_only_selects_among_devices_that_are_not_shared() -> None:
 # What is written
 
 
-def test_an_allocation_holds_on_the_nodes_that_reach_all_its_devices() -> None:
+def test_allocation_node_selector_covers_all_its_devices() -> None:
     node = Node(
         resource_slice("p0", "anywhere", node="", allNodes=True),
         resource_slice("p1", "r0", "r1", "r2", node="", nodeSelector=RACK),
@@ -264,7 +264,7 @@ def test_an_allocation_holds_on_the_nodes_that_reach_all_its_devices() -> None:
     assert found == [None, RACK, ONLY_A, ONLY_A]
 
 
-def test_configuration_is_that_of_the_options_taken_each_once() -> None:
+def test_allocation_config_comes_once_from_each_chosen_request() -> None:
     def opaque(text: str, *requests: str) -> JsonObject:
         return {
             "opaque": {"driver": DRIVER, "parameters": {"is": text}},
@@ -283,25 +283,25 @@ def test_configuration_is_that_of_the_options_taken_each_once() -> None:
 # The search
 
 
-def test_devices_that_are_alike_are_tried_as_one() -> None:
+def test_equivalent_devices_are_not_retried_in_the_search() -> None:
     node = Node(resource_slice("s", *(f"d{number}" for number in range(31))))
     assert node.allocate(claim("c", option(16), option(16)), steps=5_000) is None
 
 
-def test_a_search_ends_after_its_steps() -> None:
+def test_search_stops_at_its_step_limit() -> None:
     offered = [device(f"d{number}", {"memory": 100 + number}) for number in range(30)]
     node = Node(counters("c", {"memory": 1500}, of=2), resource_slice("s", *offered, of=2))
     with pytest.raises(allocator.TooManySteps):
         node.allocate(claim("c", option(15)), steps=5_000)
 
 
-def test_a_pod_may_have_more_requests_than_python_has_frames() -> None:
+def test_many_requests_do_not_hit_the_recursion_limit() -> None:
     node = Node(resource_slice("s", shared()))
     assert len(node.allocate(*(claim(f"c{at}", *[rate("1m")] * 32) for at in range(40)))) == 40
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_the_first_solution_is_that_of_trying_everything(seed: int) -> None:
+def test_first_solution_matches_brute_force(seed: int) -> None:
     rng = random.Random(seed)
     for _ in range(60):
         traits = [(rng.randrange(2), rng.randrange(2), rng.randrange(1, 3)) for _ in range(rng.randrange(3, 8))]

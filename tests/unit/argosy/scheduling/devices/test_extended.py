@@ -11,7 +11,7 @@ def container(name: str, count: int, **fields: str) -> JsonObject:
     return {"name": name, "resources": {"requests": {"cpu": "1", GPU: str(count)}}, **fields}
 
 
-def test_init_containers_borrow_from_those_after_them_and_share_the_rest() -> None:
+def test_init_containers_reuse_devices_of_later_containers() -> None:
     inits = [container("first", 5), container("side", 1, restartPolicy="Always"), container("last", 3)]
     spec = {"initContainers": inits, "containers": [container("main", 2), container("none", 0)]}
     claim, mappings = extended.claim_for({"metadata": {"name": "p"}, "spec": spec}, {GPU: "gpu"})
@@ -25,7 +25,7 @@ def test_init_containers_borrow_from_those_after_them_and_share_the_rest() -> No
     assert "blockOwnerDeletion" not in claim["metadata"]["ownerReferences"][0]
 
 
-def test_a_resource_is_the_newest_class_s_and_each_class_has_its_own() -> None:
+def test_extended_resource_maps_to_the_newest_device_class() -> None:
     classes = [device_class(name, extendedResourceName=GPU) for name in "abc"]
     for each, year in zip(classes, (2020, 2021, 2021), strict=True):
         each["metadata"]["creationTimestamp"] = f"{year}-01-01T00:00:00Z"

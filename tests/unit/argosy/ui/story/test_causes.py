@@ -24,7 +24,7 @@ def refuse(run: Run, t: float, code: int, key: str = "secrets/default/tls") -> N
     run.add(t, "refusal", user="operator", manager="operator", verb="create", key=key, code=code, message="no")
 
 
-def test_writers_that_fight_stand_before_what_they_make_unwell_and_are_told_once() -> None:
+def test_conflicting_writers_are_listed_once_before_their_symptoms() -> None:
     run = begun()
     run.pod(1, "shop", status=CRASHING)
     key = run.create(1, "ConfigMap", "settings", data={"mode": "a"})
@@ -35,7 +35,7 @@ def test_writers_that_fight_stand_before_what_they_make_unwell_and_are_told_once
     assert "app" in second
 
 
-def test_one_change_that_is_taken_back() -> None:
+def test_reverted_change_is_a_cause() -> None:
     run = begun()
     key = run.create(1, "ConfigMap", "settings", data={"mode": "a"})
     run.patch(2, key, "kubectl", data={"mode": "b"})
@@ -51,21 +51,21 @@ def test_a_hot_loop_is_noticed_without_a_failure_too() -> None:
     assert causes(run, None) == ["operator rewrites status.checked in a loop"]
 
 
-def test_created_and_deleted_again_and_again() -> None:
+def test_create_delete_loop_is_a_cause() -> None:
     run = begun()
     for turn in range(4):
         run.delete(2 + turn, run.create(1.5 + turn, "Secret", f"tls-x{turn}", metadata={"generateName": "tls-"}))
     assert causes(run) == ["Secret tls-* is deleted and created again and again"]
 
 
-def test_created_without_end() -> None:
+def test_unbounded_creation_is_a_cause() -> None:
     run = begun()
     for turn in range(30):
         run.create(1 + turn, "Secret", f"tls-x{turn}", "operator", metadata={"generateName": "tls-"})
     assert causes(run) == ["operator keeps creating Secret tls-*"]
 
 
-def test_refusals_count_unless_they_are_usual_or_overcome() -> None:
+def test_rejected_request_is_a_cause_unless_routine_or_later_successful() -> None:
     run = begun()
     refuse(run, 1, 409, "configmaps/default/a")
     refuse(run, 2, 403, "services/default/b")
@@ -83,7 +83,7 @@ def test_a_fault_counts_shortly_before_the_failure_only() -> None:
     assert causes(run, None) == ["Injected fault: node-1 killed"]
 
 
-def test_what_is_owned_does_not_follow_its_owner() -> None:
+def test_dependent_that_ignores_its_owners_change_is_a_cause() -> None:
     run = begun()
     owner = run.create(1, "Widget", "w", spec={"colour": "red", "size": 1})
     run.create(2, "ConfigMap", "paint", "operator", owner=owner, data={"colour": "red"})
@@ -93,7 +93,7 @@ def test_what_is_owned_does_not_follow_its_owner() -> None:
     assert causes(run) == ["ConfigMap paint did not follow a change of Widget w"]
 
 
-def test_nobody_reacts_and_the_log_says_why() -> None:
+def test_logged_error_comes_before_a_missing_reaction() -> None:
     run = begun()
     run.create(1, "Widget", "w", spec={})
     for text in ("Traceback (most recent call last):", "  raise error", "KeyError: 'size'", "0 errors so far"):
@@ -101,7 +101,7 @@ def test_nobody_reacts_and_the_log_says_why() -> None:
     assert causes(run) == ["stderr logged an error once", "Nothing reacted when Widget w was created"]
 
 
-def test_what_was_unwell_before_the_test_comes_last() -> None:
+def test_problems_from_before_the_test_come_last() -> None:
     run = Run()
     run.node("node-1")
     run.pod(0, "leftover", status=CRASHING)
@@ -110,7 +110,7 @@ def test_what_was_unwell_before_the_test_comes_last() -> None:
     assert causes(run) == ["Nothing reacted when Widget w was created", "Container app crashes with exit code 3"]
 
 
-def test_a_custom_resources_own_complaint_comes_after_what_explains_it() -> None:
+def test_custom_resource_condition_comes_after_its_cause() -> None:
     run = begun()
     refuse(run, 1, 422)
     complaint = {"conditions": [{"type": "Ready", "status": "False", "reason": "NoCertificate"}]}

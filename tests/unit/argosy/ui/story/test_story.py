@@ -35,7 +35,7 @@ def last_look(run: Run) -> dict:
         ("Widget", "fine", ("none", "")),
     ],
 )
-def test_how_an_object_looks(kind: str, status: object, shown: tuple[str, str]) -> None:
+def test_object_status_tone_and_label(kind: str, status: object, shown: tuple[str, str]) -> None:
     run = Run()
     run.create(1, kind, "it", spec={"containers": [{"name": "app"}], "selector": {}}, status=status)
     assert (last_look(run)["tone"], last_look(run)["word"]) == shown
@@ -58,7 +58,7 @@ def test_changes_of_one_instant_can_be_told_apart() -> None:
     assert [row[0] for row in told(run)["changes"]] == [1, 1.000001, 1.000002]
 
 
-def test_conditions_that_change_places_are_not_told_as_changed_types() -> None:
+def test_reordered_conditions_are_not_shown_as_changed_types() -> None:
     run = Run()
     both = [{"type": "Ready"}, {"type": "Synced"}]
     run.patch(2, run.create(1, "Widget", "w", status={"conditions": both}), status={"conditions": both[::-1]})
@@ -87,13 +87,13 @@ def test_a_test_fails_when_its_last_step_does_unless_that_was_expected(outcome: 
     assert (found and (found["t"], found["message"])) == failure
 
 
-def test_a_large_cluster_is_asked_what_waits_at_few_moments_and_at_its_last() -> None:
+def test_large_cluster_is_sampled_at_few_moments_including_the_last() -> None:
     times = [number / 100 for number in range(10_000)]
     assert waits.moments(times[:20], objects=100) == set(times[:20])
     few = waits.moments(times, objects=11_000)
     assert len(few) < 10 and times[-1] in few
 
 
-def test_a_burst_is_looked_at_more_than_once() -> None:
+def test_burst_of_changes_is_sampled_many_times() -> None:
     burst = [number / 1000 for number in range(1000)]
     assert len(waits.moments([*burst, 3600.0], objects=300) & set(burst)) > 50

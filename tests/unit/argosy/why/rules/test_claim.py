@@ -12,7 +12,7 @@ def claim(class_: str, **more) -> dict:
     return make("PersistentVolumeClaim", "data", spec=spec, **more)
 
 
-def test_one_that_waits_for_its_first_pod_is_well() -> None:
+def test_pvc_waiting_for_first_consumer_is_healthy() -> None:
     late = make("StorageClass", "late", provisioner="disk.test", volumeBindingMode="WaitForFirstConsumer")
     assert told(claim("late"), late).is_well
 
@@ -30,7 +30,7 @@ def test_each_volume_says_why_it_does_not_fit() -> None:
     assert evidence[-2:] == ("pv/small: requested PV is too small", "pv/taken: Released, for the claim a/b")
 
 
-def test_one_that_is_deleted_waits_for_its_pods() -> None:
+def test_terminating_pvc_names_the_pod_that_uses_it() -> None:
     going = claim("", metadata={"deletionTimestamp": ago(60), "finalizers": ["kubernetes.io/pvc-protection"]})
     user = pod(spec={"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]})
     (finding,) = told(going, user).findings

@@ -46,12 +46,12 @@ def test_no_status_is_a_fault_only_where_the_kind_has_one() -> None:
     "status", ["fine", [1], {"conditions": "x"}, {"conditions": [1, {}], "observedGeneration": "a"}]
 )
 @pytest.mark.parametrize("is_deleted", [False, True])
-def test_a_status_of_any_shape(status: object, is_deleted: bool) -> None:
+def test_status_of_any_shape_is_tolerated(status: object, is_deleted: bool) -> None:
     metadata = {"deletionTimestamp": ago(9)} if is_deleted else {}
     assert told(make("Database", "db", metadata=metadata, status=status, spec=status)).is_well != is_deleted
 
 
-def test_the_cause_in_what_it_owns_comes_before_its_own_condition() -> None:
+def test_cause_in_a_dependent_comes_before_the_owners_condition() -> None:
     database = make("Database", "db", status={"conditions": [condition("Ready", "False")]})
     objects = deployment(crashing(1))
     objects[0]["metadata"] = make("Deployment", "web", owner=database)["metadata"]
@@ -60,7 +60,7 @@ def test_the_cause_in_what_it_owns_comes_before_its_own_condition() -> None:
     assert told(database, *objects).summary == "the trouble is in what it owns"
 
 
-def test_owners_in_a_circle() -> None:
+def test_owner_reference_cycle_is_tolerated() -> None:
     one = make("Database", "a", owner=make("Database", "b"))
     assert told(one, make("Database", "b", owner=one)).is_well
 

@@ -31,7 +31,7 @@ def allocated(name: str, **result: object) -> JsonObject:
     return {**claim(name), "status": {"allocation": {"devices": {"results": results}}}}
 
 
-def test_each_device_is_counted_under_what_keeps_it_from_the_request() -> None:
+def test_devices_are_counted_by_reason_for_rejection() -> None:
     devices = [
         device("whole", {"memory": 8}, kind="x"),
         device("half", {"memory": 4}, kind="x"),
@@ -52,7 +52,7 @@ def test_each_device_is_counted_under_what_keeps_it_from_the_request() -> None:
     ]
 
 
-def test_what_is_missing_is_named() -> None:
+def test_missing_claim_template_class_or_driver_is_named() -> None:
     assert told(claiming("p", "c"))[0] == "its ResourceClaim c does not exist"
     assert told(claiming("p", "t:one"))[0] == "its ResourceClaimTemplate one does not exist"
     assert told(claim("c", option(deviceClassName="gpus")))[0] == "its DeviceClass gpus does not exist"
@@ -61,7 +61,7 @@ def test_what_is_missing_is_named() -> None:
     assert told(pod)[1] == "no ResourceSlice offers a device to any node: is the driver running?"
 
 
-def test_a_claim_that_can_be_allocated_is_well_and_an_error_is_quoted() -> None:
+def test_allocatable_claim_is_healthy_and_selector_errors_are_quoted() -> None:
     assert told(claim("c"), resource_slice("s", "d")) == told(allocated("d")) == []
     assert told(claim("c", option(1, has("kind", "x"))), resource_slice("s", "d"))[1].endswith("no such key: kind")
     assert told(allocated("d", bindingConditions=["Attached"]))[1] == f"{DRIVER} has not reported Attached"

@@ -66,7 +66,7 @@ def test_a_pod_that_has_what_it_needs_is_only_starting(others: tuple[dict, ...])
     assert of_pod(*others).cause == "it is still starting"
 
 
-def test_an_attacher_that_fails_is_told_from_one_that_is_silent() -> None:
+def test_failing_and_unresponsive_attachers_are_distinguished() -> None:
     failing = of_pod(MANAGED, REGISTERED, attachment(attachError={"message": "no slot"}))
     assert (failing.cause, failing.evidence) == ("its volume data is not attached to node-1", ("disk.test: no slot",))
     assert "has not answered" in of_pod(MANAGED, REGISTERED, attachment()).evidence[0]
@@ -74,7 +74,7 @@ def test_an_attacher_that_fails_is_told_from_one_that_is_silent() -> None:
     assert of_pod(MANAGED, REGISTERED, going).evidence == ("disk.test: busy",)
 
 
-def test_a_volume_on_another_node_leads_to_its_pod_or_to_the_taint() -> None:
+def test_multi_attach_suggests_deleting_the_old_pod_or_tainting_its_node() -> None:
     elsewhere = (
         MANAGED,
         REGISTERED,
@@ -98,13 +98,13 @@ def test_a_volume_on_another_node_leads_to_its_pod_or_to_the_taint() -> None:
         ("NodeResizePending", "FileSystemResizePending", "its volume has grown, and its file system has not yet"),
     ],
 )
-def test_a_claim_that_is_to_grow(state: str, type_: str, cause: str) -> None:
+def test_pending_pvc_expansion_is_explained(state: str, type_: str, cause: str) -> None:
     growing = bound("2Gi", allocatedResourceStatuses={"storage": state}, conditions=[condition(type_)])
     (finding,) = told(growing).findings
     assert (finding.cause, finding.evidence[0]) == (cause, "it asks for 2Gi and has 1Gi")
 
 
-def test_a_claim_that_is_to_get_other_attributes() -> None:
+def test_pending_volume_attributes_class_change_is_explained() -> None:
     wish, gold = {"volumeAttributesClassName": "gold"}, make("VolumeAttributesClass", "gold")
     assert told(bound(spec=wish, currentVolumeAttributesClassName="gold"), gold).is_well
     assert told(bound(spec=wish), make("VolumeAttributesClass", "golf")).findings[0].reason is Reason.MISSING

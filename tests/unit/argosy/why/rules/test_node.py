@@ -6,13 +6,13 @@ from argosy.objects import meta
 from tests.unit.argosy.why.objects import condition, event, node, pod, told, waiting
 
 
-def test_one_that_says_it_is_not_ready() -> None:
+def test_not_ready_node_suggests_the_kubelet_log() -> None:
     explanation = told(node(ready="False"), pod(), cluster="two")
     assert explanation.summary == "NotReady, with 1 pod on it"
     assert explanation.findings[0].command == "argosy logs node-1/agent --tail 20 --name two"
 
 
-def test_one_under_pressure_and_cordoned() -> None:
+def test_disk_pressure_and_cordon_are_both_reported() -> None:
     pressed = node("node-1", "True", condition("DiskPressure", message="low"), spec={"unschedulable": True})
     pressure, cordon = told(pressed).findings
     assert (pressure.cause, pressure.evidence) == (
@@ -22,12 +22,12 @@ def test_one_under_pressure_and_cordoned() -> None:
     assert cordon.command == "kubectl uncordon node-1"
 
 
-def test_a_manifest_that_is_at_fault_is_named() -> None:
+def test_invalid_static_pod_manifest_is_named() -> None:
     explanation = told(node(), event(node(), "FailedValidation", "/m/web.yaml line 2: no YAML"))
     assert explanation.summary == "Ready; 5s ago its agent said of static pods: /m/web.yaml line 2: no YAML"
 
 
-def test_a_static_pod_is_changed_on_its_node_and_has_events_by_its_own_uid() -> None:
+def test_static_pod_advice_points_to_its_node_and_events_use_its_uid() -> None:
     static = {"annotations": {meta.MIRROR: "abc"}}
     (finding,) = told(pod(state=waiting("CreateContainerError"), metadata=static), node()).findings
     assert finding.command == "argosy node exec node-1 -- ls /etc/kubernetes/manifests"

@@ -31,13 +31,13 @@ from tests.unit.argosy.why.objects import (
     ],
     ids=["backing off", "just ended", "ready for a moment"],
 )
-def test_a_crash_loop_is_one_in_each_of_its_states(state: dict, flag: str) -> None:
+def test_crash_loop_is_detected_in_each_container_state(state: dict, flag: str) -> None:
     (finding,) = told(pod(state=state)).findings
     assert finding.cause == "container app crashes with exit code 139 (segmentation fault, SIGSEGV)"
     assert finding.command == f"kubectl logs pod/web -c app{flag} -n shop"
 
 
-def test_a_container_that_has_recovered_is_well_and_its_restart_is_told() -> None:
+def test_recovered_container_is_healthy_and_its_restart_is_reported() -> None:
     explanation = told(pod(state=running(since_s=300, lastState=ended(1), restartCount=7)))
     assert explanation.is_well
     assert "container app was restarted 8s ago after exit code 1" in explanation.summary
@@ -56,7 +56,7 @@ def test_a_log_that_is_not_known_is_not_called_empty() -> None:
     assert "its log is empty" in str(empty) and "kubectl logs" not in str(empty)
 
 
-def test_a_limit_is_raised_where_the_pod_came_from() -> None:
+def test_oom_advice_raises_the_limit_on_the_owning_workload() -> None:
     objects = deployment(crashing(137, "OOMKilled"))
     objects[2]["spec"]["containers"][0]["resources"] = {"limits": {"memory": "64Mi"}}
     command = told(objects[2], *objects[:2]).findings[0].command
@@ -78,7 +78,7 @@ def test_events_of_an_earlier_pod_of_the_same_name_are_left_out() -> None:
     assert told(starting, event(starting, "FailedMount", "no such path")).findings[0].evidence == ("no such path",)
 
 
-def test_a_pod_whose_volume_is_not_given_back_says_what_the_driver_said() -> None:
+def test_failed_unmount_quotes_the_drivers_error() -> None:
     held = pod(metadata={"deletionTimestamp": "2000-01-01T00:00:00Z"})
     (found,) = told(held, event(held, "FailedUnMount", "device is busy")).findings
     assert (found.cause, found.evidence) == ("a volume cannot be unmounted", ("device is busy",))
@@ -125,14 +125,14 @@ def test_an_image_that_cannot_be_pulled(container: dict, message: str, evidence:
     assert evidence in "\n".join(finding.evidence) and command in finding.command
 
 
-def test_what_nobody_looked_for_is_not_called_missing() -> None:
+def test_secret_is_reported_missing_only_if_secrets_were_listed() -> None:
     state = waiting("CreateContainerConfigError", 'secret "login" not found')
     held = pod(state=state, container={"envFrom": [{"secretRef": {"name": "login"}}]})
     assert told(held).findings[0].reason is Reason.CANNOT_START
     assert told(held, complete=["Secret"]).findings[0].cause == "Secret login does not exist"
 
 
-def test_a_secrets_data_is_not_shown_and_what_is_optional_is_not_missed() -> None:
+def test_missing_secret_key_is_reported_without_data_or_optional_refs() -> None:
     refs = [{"name": "login", "key": "pass"}, {"name": "other", "key": "x", "optional": True}]
     env = [{"name": "V", "valueFrom": {"secretKeyRef": ref}} for ref in refs]
     held = pod(state=waiting("CreateContainerConfigError"), container={"env": env})
@@ -151,7 +151,7 @@ def test_an_evicted_pod_and_a_readiness_gate() -> None:
     assert told(gated).findings[0].cause == "its readiness gate lb.test/in is not True"
 
 
-def test_a_pod_that_the_nodes_managers_refused() -> None:
+def test_topology_affinity_error_is_explained() -> None:
     said = "Pod was rejected: Resources cannot be allocated with Topology locality"
     status = {"phase": "Failed", "reason": "TopologyAffinityError", "message": said}
     (finding,) = told(pod(state={"state": ended(137)}, status=status)).findings
@@ -170,7 +170,7 @@ def unscheduled(said: str, **spec) -> dict:
     return make("Pod", "web", spec={"containers": containers, **spec}, status={"conditions": [refused]})
 
 
-def test_each_filter_is_told_with_its_nodes() -> None:
+def test_each_scheduling_failure_reason_lists_its_nodes() -> None:
     waits = unscheduled("1 Insufficient cpu, 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable")
     tainted = node("node-2", spec={"taints": [{"key": "gpu", "value": "yes", "effect": "NoSchedule"}]})
     (finding,) = told(waits, node(), tainted, node("node-3", spec={"unschedulable": True})).findings
@@ -182,7 +182,7 @@ def test_each_filter_is_told_with_its_nodes() -> None:
     )
 
 
-def test_a_taint_of_a_lost_node_is_not_to_be_taken_off() -> None:
+def test_unreachable_taint_advice_points_to_the_nodes() -> None:
     lost = node(ready="Unknown", spec={"taints": [{"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}]})
     assert (
         told(unscheduled("3 node(s) had untolerated taint(s)"), lost).findings[0].command == "argosy why node/node-1"
@@ -205,7 +205,7 @@ def test_a_cluster_without_nodes() -> None:
         ([{"to": [{"namespaceSelector": {}}], "ports": [{"port": 53, "protocol": "UDP"}]}], "limits its outgoing"),
     ],
 )
-def test_a_policy_that_keeps_a_pod_in_is_named(egress: list, said: str) -> None:
+def test_egress_network_policy_is_named(egress: list, said: str) -> None:
     policy = make("NetworkPolicy", "in", spec={"podSelector": {}, "policyTypes": ["Egress"], "egress": egress})
     assert f"NetworkPolicy in {said}" in told(pod(), policy).summary
     assert f"NetworkPolicy in {said}" in told(pod(state=crashing(1)), policy).findings[0].evidence[-1]

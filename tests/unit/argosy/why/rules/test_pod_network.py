@@ -14,7 +14,7 @@ def bare() -> dict:
     return node(metadata={"annotations": {KERNEL_LACKS: "IPIP,Geneve"}}, status={"conditions": [ready]})
 
 
-def test_a_pod_waits_for_a_plug_in_or_for_the_one_that_is_there() -> None:
+def test_pod_waiting_for_cni_blames_the_missing_or_crashing_plugin() -> None:
     held = pod(state=waiting("ContainerCreating"))
     (finding,) = told(held, bare()).findings
     assert "no network plug-in has put a configuration into its /etc/cni/net.d" in finding.cause
@@ -22,12 +22,12 @@ def test_a_pod_waits_for_a_plug_in_or_for_the_one_that_is_there() -> None:
     assert finding.command == "argosy why pod/flannel -n shop"
 
 
-def test_the_plug_in_is_judged_by_itself_and_told_what_the_kernel_lacks() -> None:
+def test_crashing_cni_pod_lists_missing_kernel_features() -> None:
     (finding,) = told(pod("flannel", crashing(1), spec=AGENT), bare()).findings
     assert "crashes" in finding.cause and "its node's kernel lacks IPIP, Geneve" in finding.evidence
 
 
-def test_what_it_asks_for_in_vain_is_named() -> None:
+def test_cni_mode_that_the_kernel_lacks_is_named() -> None:
     def cause(mode: str) -> str:
         asking = {"env": [{"name": "CALICO_IPV4POOL_IPIP", "value": mode}]}
         return told(pod("calico", crashing(1), container=asking, spec=AGENT), bare()).findings[0].cause

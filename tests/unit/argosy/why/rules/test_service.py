@@ -19,7 +19,7 @@ def service(*targets: int | str, **spec) -> dict:
     ("selector", "meant"),
     [({"app": "Web"}, "app=web"), ({"name": "web"}, "app=web"), ({"app": "web", "tier": "x"}, "app=web,tier=front")],
 )
-def test_the_near_miss_of_a_selector(selector: dict, meant: str) -> None:
+def test_almost_matching_selector_gets_a_suggested_fix(selector: dict, meant: str) -> None:
     (finding,) = told(service(selector=selector), pod(metadata={"labels": {"tier": "front"}})).findings
     assert finding.command == f"kubectl set selector service/web {meant} -n shop"
 
@@ -28,7 +28,7 @@ def test_pods_of_another_namespace_are_named() -> None:
     assert "pods in other match it" in str(told(service(), pod(metadata={"namespace": "other"})))
 
 
-def test_one_ready_pod_is_enough_and_none_leads_to_their_cause() -> None:
+def test_service_needs_one_ready_pod_or_reports_the_pods_cause() -> None:
     assert told(service(), *deployment(running(), crashing(1))).is_well
     assert told(service(), *deployment(crashing(1))).findings[0].reason is Reason.CRASH
 
@@ -67,12 +67,12 @@ def policy(name: str, *rules: dict) -> dict:
         ({"protocol": "UDP"}, False),
     ],
 )
-def test_policies_add_up_and_mean_the_pods_port(port: dict, is_open: bool) -> None:
+def test_network_policies_are_additive_and_match_the_target_port(port: dict, is_open: bool) -> None:
     explanation = told(service(), pod(container=HTTP), policy("deny"), policy("allow", {"ports": [port]}))
     assert [each.reason for each in explanation.findings] == ([] if is_open else [Reason.NETWORK_POLICY])
 
 
-def test_a_policy_for_clients_that_do_not_exist_is_remarked_on() -> None:
+def test_network_policy_that_matches_no_client_is_mentioned() -> None:
     clients = policy("some", {"from": [{"podSelector": {"matchLabels": {"app": "client"}}}]})
     assert "only pods with app=client in shop, and there are none" in told(service(), pod(), clients).summary
     client = pod("client", metadata={"labels": {"app": "client"}})
@@ -98,7 +98,7 @@ def test_a_policy_may_let_the_ingress_in_by_its_namespace() -> None:
         assert told(ingress(), ours, service(), pod(), policy("some", {"from": [peer]})).is_well == is_well
 
 
-def test_a_complaint_counts_until_the_ingress_is_changed() -> None:
+def test_ingress_warning_counts_until_the_ingress_is_changed() -> None:
     changed = ingress(metadata={"managedFields": [{"time": ago(20)}, {"time": ago(1), "subresource": "status"}]})
     assert told(changed, event(changed, "Rejected", "bad annotation", age_s=30)).is_well
     assert told(changed, event(changed, "Rejected", "bad annotation")).findings[0].evidence == ("bad annotation",)

@@ -43,7 +43,7 @@ def test_a_data_source_that_does_not_exist_is_named() -> None:
     assert cause(RESTORED, other) == "its data source, the VolumeSnapshot monday, does not exist"
 
 
-def test_what_is_deleted_names_what_holds_it() -> None:
+def test_terminating_snapshot_or_pvc_names_what_blocks_it() -> None:
     assert cause(monday(metadata=DELETED), RESTORED) == "pvc/restored is still to be made of it"
     going = content(deletionTimestamp=ago(60))
     assert cause(monday(metadata=DELETED, status=BOUND), going).endswith("has not removed its data yet")

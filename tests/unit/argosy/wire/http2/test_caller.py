@@ -118,7 +118,7 @@ def _page(status: bytes) -> bytes:
     ],
 )
 @scene(run)
-async def test_ends_without_an_answer(*, answer: bytes, code: Code) -> None:
+async def test_call_ended_without_a_response_gets_the_right_code(*, answer: bytes, code: Code) -> None:
     async def script(peer: Peer) -> None:
         await peer.next(frames.DATA)
         peer.send(answer)
@@ -129,7 +129,7 @@ async def test_ends_without_an_answer(*, answer: bytes, code: Code) -> None:
 
 
 @scene(run)
-async def test_a_server_that_goes_ends_its_calls_and_the_next_finds_another() -> None:
+async def test_caller_reconnects_after_the_server_goes_away() -> None:
     async def goes(peer: Peer) -> None:
         _, _, stream, payload = await peer.next(frames.DATA)
         peer.send(frames.goaway(stream, frames.NO_ERROR))
@@ -144,7 +144,7 @@ async def test_a_server_that_goes_ends_its_calls_and_the_next_finds_another() ->
 
 
 @scene(run)
-async def test_a_connection_that_is_cut_is_left_once_a_call_timed_out(*, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_dead_connection_is_replaced_after_a_call_times_out(*, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client_connection, "DOUBT_S", 0.05)
 
     async def falls_silent(peer: Peer) -> None:
@@ -160,7 +160,7 @@ async def test_a_connection_that_is_cut_is_left_once_a_call_timed_out(*, monkeyp
 
 
 @scene(run)
-async def test_signs_of_life_are_asked_for_during_calls_only(*, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_keepalive_pings_are_sent_only_during_calls(*, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(connection, "SILENT_S", 0.0)
 
     async def script(peer: Peer) -> None:
@@ -182,7 +182,9 @@ async def test_signs_of_life_are_asked_for_during_calls_only(*, monkeypatch: pyt
 
 @pytest.mark.parametrize("is_local", [True, False], ids=["a runtime's socket", "one that said so"])
 @scene(run)
-async def test_servers_that_take_few_pings_get_few(*, is_local: bool, monkeypatch, tmp_path_factory) -> None:
+async def test_caller_pings_less_after_a_server_rejects_its_pings(
+    *, is_local: bool, monkeypatch, tmp_path_factory
+) -> None:
     monkeypatch.setattr(connection, "SILENT_S", 0.0)
     is_asked = asyncio.Event()
 
@@ -209,7 +211,7 @@ async def test_servers_that_take_few_pings_get_few(*, is_local: bool, monkeypatc
 
 
 @scene(run)
-async def test_a_server_gets_as_many_calls_at_once_as_it_wants() -> None:
+async def test_caller_respects_max_concurrent_streams() -> None:
     under_way: list[int] = []
 
     async def script(peer: Peer) -> None:
@@ -231,7 +233,7 @@ async def test_a_server_gets_as_many_calls_at_once_as_it_wants() -> None:
 
 
 @scene(run)
-async def test_messages_beyond_every_window_pass_both_ways() -> None:
+async def test_messages_larger_than_the_flow_control_window_pass_both_ways() -> None:
     size = 3 * client_connection.WINDOW_BYTES
 
     async def reverse(request: bytes, call: Call) -> bytes:
@@ -254,7 +256,7 @@ async def test_messages_beyond_every_window_pass_both_ways() -> None:
         await server.stop(0)
 
 
-def test_many_calls_of_one_round_leave_before_it_ends() -> None:
+def test_large_batch_of_calls_is_flushed_early() -> None:
     async def body() -> None:
         transport = mock.Mock(**{"is_closing.return_value": False})
         link = client_connection.ClientConnection(Caller("127.0.0.1:1", None), client_connection.Pings(False))

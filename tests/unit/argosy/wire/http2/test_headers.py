@@ -23,7 +23,7 @@ def outcome(read, *arguments):
 
 
 @given(HEADS, st.booleans(), st.booleans())
-def test_what_was_encoded(heads, packed, indexed):
+def test_decoder_reads_what_hpack_encodes(heads, packed, indexed):
     encoder, decoder = hpack.Encoder(), Decoder()
     field = hpack.HeaderTuple if indexed else hpack.NeverIndexedHeaderTuple
     for head in heads:
@@ -37,7 +37,7 @@ def test_what_was_encoded(heads, packed, indexed):
 @example([b"\x3f\xe1\x1f\x82"])  # a table of 4,096 bytes
 @example([b"\x3f\xe2\x1f\x82"])  # one byte more than is allowed
 @example([b"\x82\x20"])  # its size changes too late
-def test_any_bytes(blocks):
+def test_decoder_agrees_with_hpack_on_arbitrary_bytes(blocks):
     ours, theirs = Decoder(), hpack.Decoder()
     for block in blocks:
         found = outcome(ours.fields, block)
@@ -50,17 +50,17 @@ def test_any_bytes(blocks):
 @given(st.binary(max_size=40))
 @example(b"")
 @example(b"\xff\xff\xff\xff")  # the end of the code, which no text has
-def test_any_text(data):
+def test_huffman_decoder_agrees_with_hpack(data):
     assert outcome(huffman.decode, data) == outcome(hpack.huffman_table.decode_huffman, data)
 
 
 @given(st.binary(min_size=huffman.LONG_BYTES, max_size=2 * huffman.LONG_BYTES))
-def test_long_texts_are_the_same_when_they_come_again(text):
+def test_repeated_huffman_decoding_gives_the_same_text(text):
     packed = hpack.Encoder().huffman_coder.encode(text)
     assert [huffman.decode(packed), huffman.decode(packed)] == [text, text]
 
 
-def test_a_kept_head_is_forgotten_when_the_table_changes_but_not_its_size():
+def test_header_cache_is_invalidated_by_a_same_size_table_change():
     encoder, decoder = hpack.Encoder(), HeadDecoder(list)
     encoder.header_table_size = 3 * 34  # Room for three of these fields.
     add = {name: b"\x40\x01" + name + b"\x011" for name in (b"a", b"b", b"c")}

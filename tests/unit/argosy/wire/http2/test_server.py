@@ -113,7 +113,7 @@ async def eventually(condition: Callable[[], bool]) -> None:
 
 
 @scene(run)
-async def test_one_message_in_pieces_padded_and_after_a_continued_head(server: Http2Server, service: Service) -> None:
+async def test_fragmented_padded_message_after_continuation_frames(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address)
     head = client.head("/t/Echo", ("x-long", "v" * 300), ("x-bin", "AP8"))
     client.send(frames.frame(frames.HEADERS, 0, 1, head[:7]))
@@ -146,7 +146,7 @@ async def test_bytes_may_come_one_by_one(server: Http2Server, service: Service) 
 
 
 @scene(run)
-async def test_repeated_heads_are_told_apart(server: Http2Server, service: Service) -> None:
+async def test_cached_headers_follow_hpack_table_changes(server: Http2Server, service: Service) -> None:
     """A head kept by its bytes must not outlive a change of HPACK's table."""
     client = await RawClient.connect(server.address)
     for number in range(60):
@@ -185,7 +185,7 @@ async def test_errors_in_trailers(server: Http2Server, service: Service) -> None
     ],
 )
 @scene(run)
-async def test_what_is_no_call_is_refused(
+async def test_non_grpc_request_is_rejected(
     server: Http2Server,
     service: Service,
     *,
@@ -214,7 +214,7 @@ async def test_what_is_no_call_is_refused(
     ids=["whole", "cut", "foreign", "bomb"],
 )
 @scene(run)
-async def test_messages_may_be_packed(
+async def test_gzip_compressed_messages(
     server: Http2Server, service: Service, *, path: str, content: bytes, expected: bytes | Code
 ) -> None:
     client = await RawClient.connect(server.address)
@@ -255,7 +255,7 @@ async def test_a_malformed_message_ends_its_call_only(
 
 
 @scene(run)
-async def test_answers_keep_to_the_clients_windows(server: Http2Server, service: Service) -> None:
+async def test_responses_respect_the_clients_flow_control_windows(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address, settings={frames.INITIAL_WINDOW_SIZE: 10})
     client.call(1, "/t/Big", b"100000")
     got = 0
@@ -298,7 +298,7 @@ async def test_a_client_that_does_not_read_stops_the_producer(server: Http2Serve
 
 
 @scene(run)
-async def test_a_handler_that_does_not_take_stops_the_client(server: Http2Server, service: Service) -> None:
+async def test_slow_handler_applies_backpressure_to_the_client(server: Http2Server, service: Service) -> None:
     channel = GrpcNetwork().dial(server.address)
     sent = 0
 
@@ -351,7 +351,7 @@ async def test_reset_calls_are_cancelled_and_bounded(server: Http2Server, servic
 
 
 @scene(run)
-async def test_few_long_answers_are_made_before_the_client_reads(server: Http2Server, service: Service) -> None:
+async def test_unread_large_responses_are_bounded(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address, settings={frames.INITIAL_WINDOW_SIZE: 100})
     calls = [2 * number + 1 for number in range(3 * connection.MAX_LONG_ANSWERS)]
     for stream_id in calls:
@@ -367,7 +367,7 @@ async def test_few_long_answers_are_made_before_the_client_reads(server: Http2Se
 
 
 @scene(run)
-async def test_an_answer_that_nobody_reads_is_cut(
+async def test_unread_response_is_eventually_reset(
     server: Http2Server, service: Service, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     client = await RawClient.connect(server.address)
@@ -483,7 +483,7 @@ BREACHES: dict[str, tuple[Callable[[RawClient], bytes], int]] = {
 
 @pytest.mark.parametrize("name", BREACHES)
 @scene(run)
-async def test_a_breach_of_the_protocol_ends_the_connection_with_its_code(
+async def test_protocol_error_closes_the_connection_with_its_code(
     server: Http2Server, service: Service, *, name: str
 ) -> None:
     make, code = BREACHES[name]
@@ -495,7 +495,7 @@ async def test_a_breach_of_the_protocol_ends_the_connection_with_its_code(
 
 
 @scene(run)
-async def test_more_than_the_window_is_a_breach(server: Http2Server, service: Service) -> None:
+async def test_exceeding_the_window_is_a_flow_control_error(server: Http2Server, service: Service) -> None:
     client = await RawClient.connect(server.address)
     client.open(1, "/t/Take")
     piece = frames.frame(frames.DATA, 0, 1, prefixed(b"w" * 16_379))
@@ -505,7 +505,7 @@ async def test_more_than_the_window_is_a_breach(server: Http2Server, service: Se
 
 
 @scene(run)
-async def test_what_does_not_greet_is_closed(
+async def test_connection_without_a_preface_is_closed(
     server: Http2Server, service: Service, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     client = await RawClient.silent(server.address)
@@ -563,7 +563,7 @@ async def test_stopping_refuses_new_calls_and_lets_running_ones_end() -> None:
 
 
 @scene(real_time)
-async def test_who_is_accepted_while_it_stops_is_let_go() -> None:
+async def test_connection_accepted_during_shutdown_is_aborted() -> None:
     class Transport(asyncio.Transport):
         aborted = False
 
@@ -629,7 +629,7 @@ def test_trailers_are_hpack(metadata: dict[str, str], code: int, message: str) -
 
 
 @scene(run)
-async def test_few_long_messages_come_at_once_and_none_for_ever(
+async def test_concurrent_large_requests_are_bounded_and_time_out(
     server: Http2Server, service: Service, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connection, "MAX_LONG", 2)
@@ -668,7 +668,7 @@ async def test_few_long_messages_come_at_once_and_none_for_ever(
 
 
 @scene(run)
-async def test_a_method_says_how_large_its_messages_may_be(server: Http2Server, service: Service) -> None:
+async def test_per_method_message_size_limit(server: Http2Server, service: Service) -> None:
     server.methods = replace(server.methods, largest={"/t/Echo": 5, "/t/Each": 5})
     client = await RawClient.connect(server.address)
     for stream_id, path in ((1, "/t/Echo"), (3, "/t/Each")):

@@ -61,7 +61,7 @@ def run(body: Body) -> None:
 
 
 @scene(run)
-async def test_at_once_later_or_by_the_ordinary_handler(
+async def test_direct_handler_responds_now_later_or_falls_back(
     server: Http2Server, service: Service, channel: Channel
 ) -> None:
     assert await channel.unary(CALL, b"now") == b"direct"
@@ -88,7 +88,7 @@ async def test_a_deadline_ends_a_call_that_is_not_answered(
 
 
 @scene(run)
-async def test_a_call_counts_until_it_is_settled_though_its_client_gave_it_up(
+async def test_cancelled_call_counts_against_the_limit_until_it_completes(
     server: Http2Server, service: Service, channel: Channel
 ) -> None:
     client = await RawClient.connect(server.address)

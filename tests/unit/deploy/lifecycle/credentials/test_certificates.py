@@ -71,7 +71,7 @@ def test_certificates_are_renewed_in_time_and_keys_stay(
         assert pki.expires(second[name]) > pki.expires(first[name]) + 249 * DAY_S
 
 
-def test_what_ends_soon_is_told(site: tuple[Layout, ClusterConfig, Host], clock: Later) -> None:
+def test_certificates_that_expire_soon_are_reported(site: tuple[Layout, ClusterConfig, Host], clock: Later) -> None:
     layout, config, host = site
     ensure(*site)
     clock.days = 330
@@ -118,7 +118,7 @@ def short(site: tuple[Layout, ClusterConfig, Host]) -> Iterator[tuple[Layout, Cl
     yield layout, config
 
 
-def test_whoever_keeps_a_cluster_renews_them(short: tuple[Layout, ClusterConfig]) -> None:
+def test_running_cluster_renews_certificates_unless_a_command_holds_it(short: tuple[Layout, ClusterConfig]) -> None:
     """But not while a command changes it."""
     layout, config = short
     path = Path(layout.pki, "apiserver.crt")
@@ -140,7 +140,7 @@ def test_whoever_keeps_a_cluster_renews_them(short: tuple[Layout, ClusterConfig]
     asyncio.run(whole())
 
 
-def test_a_usual_life_is_not_written_down(site: tuple[Layout, ClusterConfig, Host]) -> None:
+def test_default_certificate_lifetime_is_not_saved(site: tuple[Layout, ClusterConfig, Host]) -> None:
     """Earlier releases know no such field."""
     layout, config, _ = site
     assert "certificate_life_s" not in json.loads(Path(layout.config_file).read_text())

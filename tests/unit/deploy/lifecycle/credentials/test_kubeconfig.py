@@ -27,7 +27,7 @@ def test_names() -> None:
     assert places.kubeconfig({"KUBECONFIG": "", "HOME": "/h"}) == "/h/.kube/config"
 
 
-def test_up_and_down_on_a_machine_without_one(tmp_path: Path) -> None:
+def test_merge_and_remove_without_an_existing_kubeconfig(tmp_path: Path) -> None:
     file = str(tmp_path / ".kube" / "config")
     kubeconfig.merge(file, entry("argosy"))
     assert yaml.safe_load(Path(file).read_text())["current-context"] == "argosy"
@@ -37,14 +37,14 @@ def test_up_and_down_on_a_machine_without_one(tmp_path: Path) -> None:
     assert not kubeconfig.remove(file, "argosy")
 
 
-def test_a_folder_of_the_users_stays(tmp_path: Path) -> None:
+def test_users_directory_is_not_removed(tmp_path: Path) -> None:
     file = str(tmp_path / "config")
     kubeconfig.merge(file, entry("argosy"))
     assert kubeconfig.remove(file, "argosy")
     assert tmp_path.is_dir() and not list(tmp_path.iterdir())
 
 
-def test_what_is_not_ours_stays(tmp_path: Path) -> None:
+def test_other_kubeconfig_entries_are_preserved(tmp_path: Path) -> None:
     file = tmp_path / "config"
     mine = {
         "apiVersion": "v1",
@@ -95,7 +95,9 @@ def test_a_files_owner_and_mode_stay(tmp_path: Path) -> None:
     assert (found.st_uid, found.st_gid, stat.S_IMODE(found.st_mode)) == (*owner, 0o640)
 
 
-def test_one_that_cannot_be_replaced_is_written_in_place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_kubeconfig_that_cannot_be_replaced_is_written_in_place(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     file = tmp_path / "config"
     file.write_text("")
     inode = file.stat().st_ino
@@ -116,7 +118,7 @@ def test_one_that_cannot_be_replaced_is_written_in_place(tmp_path: Path, monkeyp
     assert (file.stat().st_ino, list(tmp_path.iterdir())) == (inode, [file])
 
 
-def test_what_is_no_file_stays_what_it_is(tmp_path: Path) -> None:
+def test_special_file_is_not_replaced(tmp_path: Path) -> None:
     """`KUBECONFIG=/dev/null` is what people give who want none."""
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
@@ -144,7 +146,7 @@ def test_kubectls_lock_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyP
     assert list(tmp_path.iterdir()) == [file]
 
 
-def test_one_that_cannot_be_read_is_left_alone(tmp_path: Path) -> None:
+def test_malformed_kubeconfig_is_left_alone(tmp_path: Path) -> None:
     file = tmp_path / "config"
     file.write_text("clusters: [\n")
     with pytest.raises(kubeconfig.KubeconfigError, match="config"):
@@ -155,7 +157,7 @@ def test_one_that_cannot_be_read_is_left_alone(tmp_path: Path) -> None:
         kubeconfig.merge(str(file), entry("argosy"))
 
 
-def test_the_administrators_credentials_are_in_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_entry_contains_the_admin_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     authority = pki.Authority.create("test", real_host())
     authority.identity.write(str(tmp_path / "ca"))
     authority.issue("kubernetes-admin", organizations=["system:masters"]).write(str(tmp_path / "admin"))

@@ -19,7 +19,7 @@ from argosy.deploy.spec.layout import Layout
 from tests.unit.deploy.lifecycle.kubeconfig_content import entry
 
 
-def test_of_several_files_the_one_that_kubectl_takes(tmp_path: Path) -> None:
+def test_kubeconfig_path_list_is_resolved_as_kubectl_does(tmp_path: Path) -> None:
     missing, there, other = (tmp_path / name for name in ("missing", "there", "other"))
     environment = {"KUBECONFIG": f":{missing}:{there}:{other}:"}
     assert places.kubeconfig(environment) == str(other), "none is there: the last"
@@ -31,9 +31,7 @@ def test_of_several_files_the_one_that_kubectl_takes(tmp_path: Path) -> None:
     assert not list(tmp_path.iterdir()), "and it is taken out of all of them"
 
 
-def test_kubectl_forgets_the_kinds_of_an_earlier_cluster_at_the_address(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_stale_kubectl_discovery_cache_is_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(kubeconfig, "entry", lambda name, server, layout: entry(name))
     monkeypatch.setattr(user_kubeconfigs, "write_private", lambda *_: None)
     cache = tmp_path / ".kube" / "cache" / "discovery"
@@ -56,7 +54,7 @@ def sudoer(monkeypatch: pytest.MonkeyPatch) -> Iterator[pwd.struct_passwd]:
     shutil.rmtree(home)
 
 
-def test_who_typed_sudo_has_the_context_too(sudoer: pwd.struct_passwd, tmp_path: Path) -> None:
+def test_sudo_user_gets_the_context_too(sudoer: pwd.struct_passwd, tmp_path: Path) -> None:
     environment = {"HOME": str(tmp_path), "SUDO_UID": "65534"}
     user_kubeconfigs.merge(environment, entry("argosy"))
     theirs = Path(sudoer.pw_dir, ".kube", "config")
@@ -71,12 +69,12 @@ def test_who_typed_sudo_has_the_context_too(sudoer: pwd.struct_passwd, tmp_path:
     assert [list(folder.iterdir()) for folder in (Path(sudoer.pw_dir), tmp_path)] == [[], []]
 
 
-def test_sudo_that_keeps_their_home(sudoer: pwd.struct_passwd) -> None:
+def test_sudo_with_preserved_home_keeps_the_users_ownership(sudoer: pwd.struct_passwd) -> None:
     user_kubeconfigs.merge({"HOME": sudoer.pw_dir, "SUDO_UID": "65534"}, entry("argosy"))
     assert Path(sudoer.pw_dir, ".kube", "config").stat().st_uid == 65534
 
 
-def test_a_link_of_theirs_does_not_lead_root(sudoer: pwd.struct_passwd, tmp_path: Path) -> None:
+def test_root_does_not_follow_the_sudo_users_symlink(sudoer: pwd.struct_passwd, tmp_path: Path) -> None:
     secret = tmp_path / "secret"
     secret.write_text("token: hidden")
     secret.chmod(0o600)
@@ -93,11 +91,13 @@ def test_a_link_of_theirs_does_not_lead_root(sudoer: pwd.struct_passwd, tmp_path
     "environment",
     [{}, {"SUDO_UID": "0"}, {"SUDO_UID": "x"}, {"SUDO_UID": "7"}, {"SUDO_UID": "65534", "KUBECONFIG": "/a"}],
 )
-def test_only_roots_or_the_file_that_is_named(sudoer: pwd.struct_passwd, environment: dict[str, str]) -> None:
+def test_sudo_users_kubeconfig_is_skipped_when_not_applicable(
+    sudoer: pwd.struct_passwd, environment: dict[str, str]
+) -> None:
     assert user_kubeconfigs.of(environment) is None
 
 
-def test_a_file_that_is_named_under_sudo_is_theirs_and_the_only_one(
+def test_explicit_kubeconfig_under_sudo_is_the_only_one_and_user_owned(
     sudoer: pwd.struct_passwd, tmp_path: Path
 ) -> None:
     file = Path(sudoer.pw_dir, "named")

@@ -18,7 +18,7 @@ from tests.unit.deploy.occupied_machine import Machine
 NODES = (NodeConfig("node-1", 1, 1.0, 1 << 30),)
 
 
-def test_the_ingress_gets_a_port_that_nobody_has(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ingress_gets_a_free_port(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(netns, "listening", lambda *_: socket.socket())  # nothing else listens
     machine.clusters["stopped"] = ClusterConfig("stopped", ingress=True, ingress_port=8080)
     mappings = (port_mapping.parse("8081:30080"),)
@@ -36,7 +36,7 @@ def test_the_ingress_gets_a_port_that_nobody_has(machine: Machine, monkeypatch: 
         (("{free}:80@node-9",), "-p {free}:80@node-9: there is no node 'node-9'; there are: node-1"),
     ],
 )
-def test_what_cannot_be_is_refused_by_its_flag(machine: Machine, flags: tuple[str, ...], said: str) -> None:
+def test_unusable_port_is_rejected_naming_its_flag(machine: Machine, flags: tuple[str, ...], said: str) -> None:
     (free,) = free_ports(1)
     with socket.create_server(("127.0.0.1", 0)) as server:
         numbers = {"busy": server.getsockname()[1], "free": free}
@@ -46,13 +46,13 @@ def test_what_cannot_be_is_refused_by_its_flag(machine: Machine, flags: tuple[st
         assert said.format(**numbers) in str(error.value)
 
 
-def test_both_protocols_may_have_a_port(machine: Machine) -> None:
+def test_tcp_and_udp_may_share_a_port(machine: Machine) -> None:
     (free,) = free_ports(1)
     mappings = tuple(port_mapping.parse(f"{free}:53{end}") for end in ("", "/udp"))
     published_ports.check_ports(ClusterConfig("new", nodes=NODES, port=1, port_mappings=mappings))
 
 
-def test_a_cluster_without_nodes_has_no_ports_to_lead_to(machine: Machine) -> None:
+def test_port_mapping_requires_nodes(machine: Machine) -> None:
     (free,) = free_ports(1)
     config = ClusterConfig("new", port=1, port_mappings=(port_mapping.parse(f"{free}:80"),))
     with pytest.raises(ConfigError, match="the cluster has no nodes"):

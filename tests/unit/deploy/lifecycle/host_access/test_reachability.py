@@ -10,7 +10,7 @@ from argosy.deploy.spec.layout import Layout
 from tests.unit.deploy.occupied_machine import Machine
 
 
-def test_who_has_started_it_is_told_the_ingress_port_and_what_does_not_work(
+def test_start_prints_the_ingress_url_and_route_conflicts(
     layout: Layout, machine: Machine, capsys: pytest.CaptureFixture[str]
 ) -> None:
     config = ClusterConfig(layout.name, ingress=True, ingress_port=8080)

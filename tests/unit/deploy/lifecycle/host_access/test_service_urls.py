@@ -32,7 +32,7 @@ def urls(obj: JsonObject, ways: Ways = WAYS, *, https: bool = False) -> list[str
     return [item.url if isinstance(item, Url) else item.target for item in of_service(obj, READY, ways, https=https)]
 
 
-def test_a_service_answers_by_its_balancer_then_by_a_node() -> None:
+def test_service_url_prefers_the_load_balancer_to_a_node_port() -> None:
     assert urls(service(balancer="10.78.200.1")) == ["http://10.78.200.1"]
     assert urls(service(balancer="10.78.200.1"), https=True) == ["https://10.78.200.1:80"]
     assert urls(service()) == ["http://10.78.3.1:30080"]
@@ -43,7 +43,7 @@ def test_a_service_answers_by_its_balancer_then_by_a_node() -> None:
     ]
 
 
-def test_without_a_way_there_published_ports_lead_to_it_or_somebody_has_to() -> None:
+def test_without_a_route_published_ports_or_forwarding_are_used() -> None:
     ways = replace(WAYS, lan=False)
     plain = service(balancer="10.78.200.1")
     assert of_service(plain, READY, ways, https=False) == [Carried("web", "http", "TCP", "10.96.0.7:80")]

@@ -44,7 +44,7 @@ def alarms(kind: str, *members: int) -> list[str]:
         (answers(leaders=(1, 1, 0)), ("etcd-3",), "etcd-3 does not reach the store's other members"),
     ],
 )
-def test_what_is_wrong_and_who_has_it(
+def test_etcd_problem_names_the_affected_members(
     found: dict[str, pb.StatusResponse | None], members: tuple[str, ...], text: str
 ) -> None:
     (problem,) = tell(found, is_own=True)
@@ -56,12 +56,12 @@ def test_a_store_that_works_has_no_problem() -> None:
     assert not list(tell(answers(leaders=(1, 1, -1)), is_own=True)), "two of three are enough"
 
 
-def test_an_etcd_needs_more_than_space() -> None:
+def test_nospace_on_external_etcd_advises_compact_defrag_and_disarm() -> None:
     (problem,) = tell(answers(*alarms("NOSPACE", 1)), is_own=False)
     assert "`etcdctl compact`, `defrag`, then `alarm disarm`" in problem.text
 
 
-def test_such_a_member_is_not_well(capsys: pytest.CaptureFixture[str]) -> None:
+def test_member_with_a_problem_is_unhealthy(capsys: pytest.CaptureFixture[str]) -> None:
     common = {"pid": 7, "state": "running", "healthy": True, "restarts": 0, "pss_bytes": 0, "cpu_s": 0.0, "up_s": 9.0}
     report = {"processes": [{"name": name, **common} for name in NAMES], "nodes": []}
     status._add_store(report, [Problem(("etcd-2",), "the store takes no writes: it is full")])

@@ -71,14 +71,14 @@ def test_members_come_and_go(written: Written) -> None:
         store_members.remove(LAYOUT, "etcd-1")
 
 
-def test_what_the_store_does_not_take_is_taken_back(written: Written) -> None:
+def test_failed_member_add_is_rolled_back(written: Written) -> None:
     written.answers = False
     with pytest.raises(store_members.StoreError):
         store_members.add(LAYOUT)
     assert written.members() == {1: True}
 
 
-def test_a_removal_that_was_cut_off_goes_on_and_is_no_addition(written: Written) -> None:
+def test_interrupted_removal_is_not_mistaken_for_an_addition(written: Written) -> None:
     resize(3)
     written.answers = False
     with pytest.raises(store_members.StoreError):
@@ -99,7 +99,7 @@ def test_a_removal_that_was_cut_off_goes_on_and_is_no_addition(written: Written)
         (ClusterConfig("unit", stores=0, apiservers=0), "on another machine"),
     ],
 )
-def test_a_store_of_others_is_not_changed(written: Written, config: ClusterConfig, reason: str) -> None:
+def test_external_etcd_membership_is_not_changed(written: Written, config: ClusterConfig, reason: str) -> None:
     written.config = config
     with pytest.raises(ConfigError, match=reason):
         store_members.add(LAYOUT)

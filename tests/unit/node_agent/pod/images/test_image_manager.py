@@ -31,7 +31,7 @@ def waits(world: World, name: str) -> str:
 
 
 @scene(play)
-async def test_a_privately_pulled_image_is_for_those_who_may_pull_it(world: World) -> None:
+async def test_cached_private_image_requires_valid_credentials(world: World) -> None:
     """`imagePullCredentialsVerificationPolicy: NeverVerifyPreloadedImages` is upstream's default since 1.35."""
     world.runtime.private[PRIVATE] = Auth("u", "p")
     login(world, "good")
@@ -60,7 +60,7 @@ async def test_a_privately_pulled_image_is_for_those_who_may_pull_it(world: Worl
 
 
 @scene(play)
-async def test_pulls_that_stand_still_hold_up_only_their_own_pods(world: World) -> None:
+async def test_stalled_pulls_block_only_their_own_pods(world: World) -> None:
     for number in range(4):
         world.runtime.stalled.append(f"slow.test/{number}:1")
         world.api.put("pods", using(f"slow-{number}", image=f"slow.test/{number}:1"))
@@ -86,7 +86,7 @@ def test_image_names() -> None:
 
 
 @scene(play)
-async def test_who_pulls_an_image_that_is_there_is_told_the_cure(world: World) -> None:
+async def test_failed_pull_of_a_present_image_suggests_if_not_present(world: World) -> None:
     world.api.put("pods", using("loaded", image="app"))
     await world.running("default/loaded")
     world.runtime.private |= dict.fromkeys(("app:latest", "absent:latest"), Auth("u", "p"))
@@ -103,7 +103,7 @@ async def test_who_pulls_an_image_that_is_there_is_told_the_cure(world: World) -
 
 
 @scene(play)
-async def test_pull_secrets_that_are_not_there_are_told_of(world: World) -> None:
+async def test_missing_pull_secrets_emit_an_event(world: World) -> None:
     login(world, "good")
     world.api.put("pods", using("web", "first", "good", "", "second", image="busybox:1"))
     await world.running("default/web")
@@ -120,7 +120,7 @@ async def test_pull_secrets_that_are_not_there_are_told_of(world: World) -> None
     ],
 )
 @scene(play)
-async def test_a_runtimes_own_reason_for_a_failed_pull_is_the_containers(
+async def test_runtime_pull_failure_reason_appears_in_container_status(
     world: World, *, reason: str, because: str
 ) -> None:
     async def fails(*_: object) -> str:

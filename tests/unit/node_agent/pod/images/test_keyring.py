@@ -28,7 +28,7 @@ from argosy.node_agent.runtime.interface import Auth
         ("localhost:5000", "localhost:5000/a/b", True),
     ],
 )
-def test_whose_credentials_are_for_an_image(place: str, reference: str, fits: bool) -> None:
+def test_credentials_are_matched_to_images(place: str, reference: str, fits: bool) -> None:
     """Upstream's `URLsMatch` and `BasicDockerKeyring` (pkg/credentialprovider/keyring.go)."""
     auths = base64.b64encode(json.dumps({place: {"username": "u"}}).encode()).decode()
     listed = keyring.entries({"metadata": {"name": "s"}, "data": {".dockercfg": auths}})

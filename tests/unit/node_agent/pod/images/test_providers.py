@@ -95,7 +95,7 @@ async def test_a_provider_is_asked_once_for_the_images_that_it_matches(*, tmp_pa
     ],
 )
 @scene(real_time, 60)
-async def test_an_answer_holds_as_widely_and_as_long_as_it_says(*, tmp_path: Path, answer: dict, runs: list) -> None:
+async def test_credentials_are_cached_by_key_type_and_duration(*, tmp_path: Path, answer: dict, runs: list) -> None:
     node, counted = Node(tmp_path), []
     node.answers(**answer)
     for node.now_s, image in ((1, IMAGE), (2, IMAGE + "0"), (3, "a.reg.test/b"), (60, "b.reg.test/b"), (61, IMAGE)):
@@ -117,7 +117,7 @@ async def test_an_answer_holds_as_widely_and_as_long_as_it_says(*, tmp_path: Pat
     ],
 )
 @scene(real_time, 60)
-async def test_a_failure_is_told_without_what_was_printed(*, tmp_path: Path, script: str, said: str) -> None:
+async def test_provider_failure_event_omits_its_output(*, tmp_path: Path, script: str, said: str) -> None:
     node = Node(tmp_path, script)
     assert await node.providers.find(pod(), IMAGE) == []
     (event,) = node.events
@@ -127,7 +127,7 @@ async def test_a_failure_is_told_without_what_was_printed(*, tmp_path: Path, scr
 
 
 @scene(real_time, 60)
-async def test_one_that_hangs_is_ended(*, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_hung_provider_is_killed(*, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(provider_call, "TIMEOUT_S", 0.1)
     node = Node(tmp_path, "sleep 600 & exec >&- 2>&-; wait")
     assert await node.providers.find(pod(), IMAGE) == []
@@ -135,7 +135,7 @@ async def test_one_that_hangs_is_ended(*, tmp_path: Path, monkeypatch: pytest.Mo
 
 
 @scene(real_time, 60)
-async def test_what_an_accounts_token_opens_is_for_that_account(*, tmp_path: Path) -> None:
+async def test_token_based_credentials_are_scoped_to_the_service_account(*, tmp_path: Path) -> None:
     keys = {"requiredServiceAccountAnnotationKeys": ["role"], "optionalServiceAccountAnnotationKeys": ["more"]}
     node = Node(tmp_path, tokenAttributes=TOKENS | keys)
     assert await node.providers.find(pod(), IMAGE) == await node.providers.find(pod(account=""), IMAGE) == []

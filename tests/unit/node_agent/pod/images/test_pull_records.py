@@ -35,7 +35,7 @@ def pulled(records: PullRecords, opened: Credential | None, what: Image | None =
     records.end(PRIVATE, what or image(), opened)
 
 
-def test_who_may_use_an_image_outlives_the_agent(tmp_path: Path) -> None:
+def test_pull_records_survive_a_kubelet_restart(tmp_path: Path) -> None:
     records = PullRecords(FileStore(str(tmp_path)))
     assert records.is_free(image(), PRIVATE), "it was loaded"
     pulled(records, credential())
@@ -68,7 +68,7 @@ def test_policies(tmp_path: Path, policy: str, loaded: bool, private: bool) -> N
         PullRecords(FileStore(str(tmp_path)), "Sometimes")
 
 
-def test_an_image_whose_pull_an_agent_did_not_live_to_see(tmp_path: Path) -> None:
+def test_image_from_an_interrupted_pull_requires_credentials(tmp_path: Path) -> None:
     class Runtime:
         async def image_status(self, reference: str) -> Image:
             return image()
@@ -84,7 +84,7 @@ def test_an_image_whose_pull_an_agent_did_not_live_to_see(tmp_path: Path) -> Non
     assert records.is_free(image(), PRIVATE), "it was there before"
 
 
-def test_an_accounts_image_is_for_that_account_and_the_nodes_for_all(tmp_path: Path) -> None:
+def test_service_account_pulls_are_private_and_node_pulls_are_shared(tmp_path: Path) -> None:
     own, namesake = (Credential(Auth("u", "p"), uid, "default", "builder", Holder.ACCOUNT) for uid in "12")
     pulled(PullRecords(FileStore(str(tmp_path))), own)
     records = PullRecords(FileStore(str(tmp_path)))
@@ -94,7 +94,7 @@ def test_an_accounts_image_is_for_that_account_and_the_nodes_for_all(tmp_path: P
     assert records.is_free(image(), PRIVATE)
 
 
-def test_an_allowlist_frees_loaded_images_alone(tmp_path: Path) -> None:
+def test_allowlist_exempts_only_preloaded_images(tmp_path: Path) -> None:
     records = PullRecords(FileStore(str(tmp_path)), ALLOWLISTED, ["reg.test/team/*", "busybox", "a.test:5000/b"])
     names = (PRIVATE, "busybox:1", "a.test:5000/b:1", "reg.test/teams/app:1", "busybox2:1")
     assert [records.is_free(image(), name) for name in names] == [True, True, True, False, False]

@@ -42,7 +42,7 @@ async def test_readiness_follows_its_thresholds(world: World) -> None:
 
 
 @scene(play)
-async def test_readiness_is_probed_and_told_until_a_container_has_ended(world: World) -> None:
+async def test_readiness_is_probed_until_a_terminating_container_exits(world: World) -> None:
     """Upstream stops only liveness and startup probes of a pod that goes (`StopLivenessAndStartup`)."""
     probe = {"exec": {"command": ["x"]}, "periodSeconds": 1, "failureThreshold": 1}
     pod = probed(readinessProbe=probe, livenessProbe=probe)
@@ -68,7 +68,7 @@ async def test_readiness_is_probed_and_told_until_a_container_has_ended(world: W
 
 
 @scene(play)
-async def test_a_pod_that_goes_is_not_ready_once_one_of_its_containers_has_ended(world: World) -> None:
+async def test_terminating_pod_is_unready_once_a_container_exits(world: World) -> None:
     containers = [{"name": name, "image": "busybox:1"} for name in ("main", "slow")]
     world.api.put("pods", make_pod(containers=containers, annotations={"fake.argosy.dev/stop-after-s.slow": "20"}))
     await world.running("default/web")
@@ -161,7 +161,7 @@ async def test_a_pod_in_the_nodes_network_is_probed_at_the_nodes_address(world: 
 
 
 @scene(play)
-async def test_probes_end_with_their_work_and_with_their_container(world: World) -> None:
+async def test_probes_stop_after_startup_success_and_container_exit(world: World) -> None:
     assert world.agent is not None
     asked: list[str] = []
 
@@ -181,7 +181,7 @@ async def test_probes_end_with_their_work_and_with_their_container(world: World)
 
 
 @scene(play)
-async def test_a_probe_without_a_result_is_told_of_and_ends_nothing(world: World) -> None:
+async def test_unknown_probe_result_emits_an_event_and_restarts_nothing(world: World) -> None:
     async def probe(*_: object) -> Result:
         return Result(Outcome.UNKNOWN, "no answer")
 

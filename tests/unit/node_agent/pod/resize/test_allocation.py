@@ -21,7 +21,7 @@ def sized(cpu: str, memory: str = "64Mi", *, limit_cpu: str = "", limit_memory: 
         (PodLimits(2, 0, 20), PodLimits(3, 5, 0), PodLimits(3, 0, 0)),
     ],
 )
-def test_the_pods_own_group_is_as_wide_as_both_need(before: PodLimits, after: PodLimits, expected: PodLimits) -> None:
+def test_pod_cgroup_limit_covers_old_and_new_size(before: PodLimits, after: PodLimits, expected: PodLimits) -> None:
     assert allocation.ceiling(before, after) == expected
 
 

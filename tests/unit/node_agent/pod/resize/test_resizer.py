@@ -123,7 +123,7 @@ async def test_a_pod_that_shrinks_makes_room_for_one_that_waits(world: World) ->
 
 
 @scene(play)
-async def test_what_the_node_never_has_is_infeasible_until_less_is_asked_for(world: World) -> None:
+async def test_resize_beyond_node_capacity_is_infeasible_until_reduced(world: World) -> None:
     put(world, container(sized("1")))
     await world.running("default/web")
     ask(world, sized("5"))
@@ -140,7 +140,7 @@ async def test_what_the_node_never_has_is_infeasible_until_less_is_asked_for(wor
 
 
 @scene(play)
-async def test_a_granted_resize_counts_for_pods_that_come(world: World) -> None:
+async def test_allocated_resize_counts_in_admission_of_new_pods(world: World) -> None:
     put(world, container(sized("1")))
     await world.running("default/web")
     ask(world, sized("3"))
@@ -169,7 +169,7 @@ async def test_a_policy_restarts_the_container_for_its_resource_only(
 
 
 @scene(play)
-async def test_a_container_that_is_resized_by_a_restart_leaves_the_back_off_of_others(world: World) -> None:
+async def test_resize_restart_keeps_other_containers_backoff(world: World) -> None:
     policy = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]
     put(
         world,
@@ -203,7 +203,7 @@ async def test_a_sidecar_is_resized_and_an_init_container_keeps_what_it_had(worl
 
 
 @scene(play)
-async def test_a_runtime_that_refuses_is_asked_again_and_the_error_is_told(world: World) -> None:
+async def test_failed_runtime_update_is_reported_and_retried(world: World) -> None:
     put(world, container(sized("1")))
     await world.running("default/web")
     world.runtime.refuse_update = "cgroup is busy"
@@ -231,7 +231,7 @@ async def test_the_same_amounts_in_other_units_change_nothing(world: World) -> N
 
 @pytest.mark.parametrize("forgets", [False, True])
 @scene(play)
-async def test_a_new_agent_keeps_what_was_granted(world: World, *, forgets: bool) -> None:
+async def test_restarted_kubelet_keeps_allocated_resources(world: World, *, forgets: bool) -> None:
     put(world, container(sized("1")))
     put(world, container(sized("2")), name="other")
     await world.running("default/web")
@@ -250,7 +250,7 @@ async def test_a_new_agent_keeps_what_was_granted(world: World, *, forgets: bool
 
 
 @scene(play)
-async def test_a_new_agent_carries_out_what_the_former_had_granted(world: World) -> None:
+async def test_restarted_kubelet_applies_an_allocated_resize(world: World) -> None:
     put(world, container(sized("1")))
     await world.running("default/web")
     world.runtime.refuse_update = "not now"
@@ -265,7 +265,7 @@ async def test_a_new_agent_carries_out_what_the_former_had_granted(world: World)
 
 
 @scene(play)
-async def test_a_resize_that_came_while_no_agent_ran_is_judged_first(world: World) -> None:
+async def test_resize_requested_while_kubelet_was_down_is_admitted_first(world: World) -> None:
     put(world, container(sized("1")))
     await world.running("default/web")
     await world.stop()
@@ -276,7 +276,7 @@ async def test_a_resize_that_came_while_no_agent_ran_is_judged_first(world: Worl
 
 
 @scene(play)
-async def test_what_was_kept_goes_with_the_pod(world: World) -> None:
+async def test_allocation_checkpoint_is_deleted_with_the_pod(world: World) -> None:
     put(world, container(sized("1")))
     await world.running("default/web")
     assert len(world.runtime.kept) == 1
@@ -286,7 +286,7 @@ async def test_what_was_kept_goes_with_the_pod(world: World) -> None:
 
 
 @scene(play)
-async def test_a_container_that_starts_again_has_what_is_granted_now(world: World) -> None:
+async def test_restarted_container_gets_the_current_allocation(world: World) -> None:
     put(world, container(sized("1")))
     await world.running("default/web")
     ask(world, sized("2"))
@@ -300,9 +300,7 @@ async def test_a_container_that_starts_again_has_what_is_granted_now(world: Worl
 
 
 @scene(play)
-async def test_the_pods_own_group_grows_first_and_shrinks_last(
-    world: World, *, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_pod_cgroup_grows_first_and_shrinks_last(world: World, *, monkeypatch: pytest.MonkeyPatch) -> None:
     sizes = {"small": ("100m", "64Mi"), "large": ("500m", "256Mi")}
     small, large = (sized("50m", "16Mi", limit_cpu=cpu, limit_memory=ram) for cpu, ram in sizes.values())
     put(world, container(small), container(large, "other"))
@@ -344,7 +342,7 @@ async def test_the_pods_own_group_grows_first_and_shrinks_last(
 
 
 @scene(play)
-async def test_a_container_that_starts_anew_may_use_more_than_its_new_limit(
+async def test_restart_policy_allows_a_memory_limit_below_current_usage(
     world: World, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     policy = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]
@@ -360,7 +358,7 @@ async def test_a_container_that_starts_anew_may_use_more_than_its_new_limit(
 
 
 @scene(play)
-async def test_a_memory_limit_below_what_is_used_is_put_off(world: World, *, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_memory_limit_below_current_usage_is_deferred(world: World, *, monkeypatch: pytest.MonkeyPatch) -> None:
     put(world, container(sized("1", "64Mi", limit_memory="256Mi")))
     await world.running("default/web")
     assert world.agent is not None

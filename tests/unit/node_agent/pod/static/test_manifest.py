@@ -19,7 +19,7 @@ def read(text: str | bytes, origin: str = "/m/web.yaml", source: str = "file", n
     return manifest.read(text.encode() if isinstance(text, str) else text, origin, source, node)[0]
 
 
-def test_a_pod_gets_its_nodes_name_and_upstreams_marks() -> None:
+def test_static_pod_gets_node_name_suffix_annotations_and_tolerations() -> None:
     (pod,) = read(WEB)
     assert (meta.key(pod), pod["spec"]["nodeName"]) == ("default/web-n1", "n1")
     assert re.fullmatch("[0-9a-f]{32}", meta.uid(pod))
@@ -29,7 +29,7 @@ def test_a_pod_gets_its_nodes_name_and_upstreams_marks() -> None:
     assert "tolerations" not in read(WEB, source="http")[0]["spec"]
 
 
-def test_the_uid_is_of_content_file_and_node_and_the_same_in_every_release() -> None:
+def test_uid_is_a_stable_hash_of_content_file_and_node() -> None:
     others = [read(written(hostNetwork=True)), read(WEB, "/m/other.yaml"), read(WEB, node="n2")]
     assert len({meta.uid(pod) for (pod,) in (read(WEB), *others)}) == 4
     assert meta.uid(read(WEB)[0]) == "cf553496ada487f202dcbea4eb0facb4"
@@ -49,7 +49,7 @@ def test_the_uid_is_of_content_file_and_node_and_the_same_in_every_release() -> 
         written(metadata={"uid": "a", "resourceVersion": "7", "creationTimestamp": "2020-01-01T00:00:00Z"}),
     ],
 )
-def test_however_it_is_written_it_is_the_same_pod(text: str | bytes) -> None:
+def test_equivalent_manifests_give_the_same_pod(text: str | bytes) -> None:
     assert read(text) == read(WEB)
 
 
@@ -58,7 +58,7 @@ def test_a_file_may_have_several_pods_or_none() -> None:
     assert read("# kind: Pod\n") == []
 
 
-def test_numbers_are_quantities_and_unknown_fields_are_told() -> None:
+def test_numbers_become_quantities_and_unknown_fields_warn() -> None:
     text = WEB + "    resources: {limits: {cpu: 0.5}}\n    comand: [sleep]\n"
     (pod,), notes = manifest.read(text.encode(), "web.yaml", "file", "n1")
     assert pod["spec"]["containers"][0]["resources"] == {"limits": {"cpu": "500m"}, "requests": {"cpu": "500m"}}
@@ -94,7 +94,7 @@ def test_numbers_are_quantities_and_unknown_fields_are_told() -> None:
         (written(volumes=[{"name": "v", "csi": {"driver": "a.test"}}]), "csidrivers (via CSI volumes)"),
     ],
 )
-def test_what_is_wrong_is_told_with_the_file(text: str | bytes, said: str) -> None:
+def test_manifest_errors_name_the_file(text: str | bytes, said: str) -> None:
     with pytest.raises(Mistake, match=r"^/m/web\.yaml") as raised:
         read(text)
     assert said in str(raised.value)

@@ -32,7 +32,7 @@ async def until(following: AsyncIterator[Sequence[Manifest]], names: list[str], 
 
 
 @scene(real_time, 60)
-async def test_a_folder_is_followed_from_before_it_is_there(*, tmp_path: Path) -> None:
+async def test_manifest_directory_is_watched_before_it_exists(*, tmp_path: Path) -> None:
     folder = tmp_path / "kubernetes" / "manifests"
     async with contextlib.aclosing(Files(f"{folder}/", "n1", NEVER_S).follow()) as following:
         await until(following, [])
@@ -69,7 +69,7 @@ async def test_a_file_that_is_half_written_keeps_its_pod(*, tmp_path: Path) -> N
 
 
 @scene(real_time, 60)
-async def test_what_changes_behind_a_link_is_found_by_looking(*, tmp_path: Path) -> None:
+async def test_change_behind_a_symlink_is_found_by_polling(*, tmp_path: Path) -> None:
     (tmp_path / "m").mkdir()
     (tmp_path / "web.yaml").write_text(WEB)
     (tmp_path / "m" / "web.yaml").symlink_to(tmp_path / "web.yaml")
@@ -109,6 +109,6 @@ async def test_a_url_that_fails_keeps_its_pods() -> None:
     ("url", "header", "said"),
     [("ftp://a/b", "a:b", "only http"), ("http://a", "a", "NAME:VALUE"), ("http://u:p@a", "a:b", "give the login")],
 )
-def test_flags_that_cannot_be_are_refused(url: str, header: str, said: str) -> None:
+def test_invalid_manifest_url_flags_are_rejected(url: str, header: str, said: str) -> None:
     with pytest.raises(ValueError, match=said):
         Url(hollow_config("n1", "10.0.0.1", manifest_url=url, manifest_url_header=(header,)), Server())

@@ -61,7 +61,7 @@ async def containers(world: World) -> list[str]:
 
 
 @scene(with_folder)
-async def test_a_manifest_runs_once_and_is_shown_until_it_goes(world: World, folder: Folder) -> None:
+async def test_static_pod_runs_once_and_is_mirrored_until_it_ends(world: World, folder: Folder) -> None:
     folder.has(written(metadata=SLOW))
     await world.running(MIRROR)
     (uid,) = running(world)
@@ -78,7 +78,7 @@ async def test_a_manifest_runs_once_and_is_shown_until_it_goes(world: World, fol
 
 
 @scene(with_folder)
-async def test_whatever_is_done_to_the_mirror_the_pod_goes_on(world: World, folder: Folder) -> None:
+async def test_changing_the_mirror_pod_does_not_affect_the_static_pod(world: World, folder: Folder) -> None:
     folder.has(WEB)
     await world.running(MIRROR)
     before = await containers(world), world.status(MIRROR)
@@ -134,7 +134,7 @@ async def test_a_manifest_that_comes_back_at_once_runs_again(world: World, folde
 
 
 @scene(with_folder)
-async def test_another_agent_changes_nothing(world: World, folder: Folder) -> None:
+async def test_kubelet_restart_leaves_static_pods_unchanged(world: World, folder: Folder) -> None:
     init = [{"name": "first", "image": "busybox:1"}]
     folder.has(written(metadata={"annotations": {PREFIX + "exit-after-s.first": "1"}}, initContainers=init))
     await world.running(MIRROR)
@@ -152,7 +152,7 @@ async def test_another_agent_changes_nothing(world: World, folder: Folder) -> No
 
 
 @scene(with_folder)
-async def test_what_changed_while_no_agent_ran_is_put_right(world: World, folder: Folder) -> None:
+async def test_manifest_changes_while_kubelet_was_down_are_reconciled(world: World, folder: Folder) -> None:
     folder.has(WEB, written("gone"))
     await world.running(MIRROR)
     await world.running(f"default/gone-{NODE}")
@@ -212,7 +212,7 @@ async def test_restart_policies_and_rules_hold(world: World, folder: Folder) -> 
 
 
 @scene(with_folder)
-async def test_it_is_critical(world: World, folder: Folder) -> None:
+async def test_static_pod_is_critical_and_preempts_others(world: World, folder: Folder) -> None:
     asks = {"resources": {"requests": {"cpu": "3"}}}
     containers_ = [{"name": "main", "image": "busybox:1", **asks}]
     world.api.put("pods", make_pod("plain", containers=containers_))
@@ -226,7 +226,7 @@ async def test_it_is_critical(world: World, folder: Folder) -> None:
 
 
 @scene(with_folder)
-async def test_annotations_make_no_pod_of_the_api_static(world: World, folder: Folder) -> None:
+async def test_annotations_do_not_make_an_api_pod_static(world: World, folder: Folder) -> None:
     world.api.put("pods", make_pod("posing", annotations={meta.CONFIG_SOURCE: "file"}))
     world.api.put("pods", make_pod("stray", annotations={meta.MIRROR: "x"}))
     await world.running("default/posing")
@@ -236,7 +236,7 @@ async def test_annotations_make_no_pod_of_the_api_static(world: World, folder: F
 
 
 @scene(with_folder)
-async def test_faults_are_told_by_events_of_the_node(world: World, folder: Folder) -> None:
+async def test_static_pod_errors_emit_node_events(world: World, folder: Folder) -> None:
     refusal = errors.not_found("", "namespaces", "default")
     world.api.fail = lambda verb, resource, _: refusal if (verb, resource) == ("create", "pods") else None
     folder.has(WEB, written(main={"image": "other:1"}))
@@ -249,7 +249,7 @@ async def test_faults_are_told_by_events_of_the_node(world: World, folder: Folde
 
 
 @scene(play, start=False)
-async def test_it_waits_for_the_images_that_a_starting_node_is_given(world: World) -> None:
+async def test_static_pod_waits_for_preloaded_images(world: World) -> None:
     """The sandbox's is one of them: the runtime would ask a registry for it."""
     folder = Folder()
     folder.has(written())

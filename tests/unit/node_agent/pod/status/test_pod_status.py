@@ -66,7 +66,7 @@ def test_init_containers_decide_before_the_others() -> None:
     assert phase(pod, [{"name": "i", **state("1")}], main, False) == "Failed"
 
 
-def test_a_lost_container_is_told_as_lost() -> None:
+def test_lost_container_is_container_status_unknown() -> None:
     pod = make_pod()
     running = {"name": "main", "containerID": "containerd://x", "restartCount": 2, "lastState": {},
                "state": {"running": {"startedAt": "2026-01-01T00:00:00Z"}}}  # fmt: skip
@@ -76,7 +76,7 @@ def test_a_lost_container_is_told_as_lost() -> None:
     assert found["state"]["terminated"]["exitCode"] == 137 and found["restartCount"] == 2
 
 
-def test_back_off_shows_the_last_end() -> None:
+def test_crash_loop_backoff_shows_the_last_termination() -> None:
     shown = seen(container("b", State.EXITED, 4, attempt=1), container("a", State.EXITED, 3))
     waits = {"main": Waiting("CrashLoopBackOff", "back-off")}
     (found,) = pod_status(make_pod(), inputs(shown, waiting=waits, messages={"b": "why"}))["containerStatuses"]
@@ -91,7 +91,7 @@ def test_a_terminal_phase_never_goes_back() -> None:
 
 
 @pytest.mark.parametrize("shown", [seen(), seen(container("c", State.RUNNING))], ids=["waiting", "running"])
-def test_a_container_tells_its_mounts_and_that_none_is_read_only_recursively(shown: PodState) -> None:
+def test_status_lists_mounts_with_recursive_read_only_disabled(shown: PodState) -> None:
     data, token = {"name": "data", "mountPath": "/data"}, {"name": "token", "mountPath": "/token", "readOnly": True}
     mounts = [{**data, "readOnly": False, "subPath": "a"}, {**token, "recursiveReadOnly": "IfPossible"}]
     pod = make_pod(containers=[{"name": "main", "volumeMounts": mounts}, {"name": "bare"}])

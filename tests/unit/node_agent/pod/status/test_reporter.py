@@ -16,7 +16,7 @@ def status_writes(world: World) -> int:
 
 
 @scene(play)
-async def test_each_step_of_a_start_is_told(world: World) -> None:
+async def test_pod_start_writes_status_three_times(world: World) -> None:
     """Taken, its sandbox is there, it runs."""
     world.api.put("pods", make_pod())
     await world.running(WEB)
@@ -24,7 +24,7 @@ async def test_each_step_of_a_start_is_told(world: World) -> None:
 
 
 @scene(play)
-async def test_in_a_rush_only_the_last_step_is_told_and_that_at_once(world: World) -> None:
+async def test_write_burst_skips_intermediate_statuses(world: World) -> None:
     await asyncio.sleep(5)
     with rush(world.client.traffic):
         world.api.put("pods", make_pod())
@@ -33,7 +33,7 @@ async def test_in_a_rush_only_the_last_step_is_told_and_that_at_once(world: Worl
 
 
 @scene(play)
-async def test_a_pod_that_does_not_start_says_why_in_a_rush_too(world: World) -> None:
+async def test_start_failure_is_reported_during_a_write_burst(world: World) -> None:
     await asyncio.sleep(5)
     with rush(world.client.traffic):
         world.api.put("pods", make_pod(annotations={PREFIX + "create": "fail"}))
@@ -42,7 +42,7 @@ async def test_a_pod_that_does_not_start_says_why_in_a_rush_too(world: World) ->
 
 
 @scene(play)
-async def test_neither_its_own_statuses_nor_its_own_start_make_a_pass(world: World, *, monkeypatch) -> None:
+async def test_own_status_writes_and_container_starts_trigger_no_sync(world: World, *, monkeypatch) -> None:
     await asyncio.sleep(5)
     assert world.agent is not None
     passes: list[str] = []

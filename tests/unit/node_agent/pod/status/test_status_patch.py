@@ -8,7 +8,7 @@ from tests.unit.node_agent.node_world import make_pod, strategic
 from tests.unit.node_agent.pod.seen_pods import container, inputs, seen
 
 
-def test_a_patch_brings_exactly_the_status_and_then_nothing() -> None:
+def test_patch_gives_the_exact_status_and_is_then_empty() -> None:
     pod = make_pod()
     pod["metadata"]["uid"] = "u"
     theirs = {"type": "example.com/gate", "status": "True"}

@@ -34,7 +34,7 @@ async def test_a_driver_is_listed_while_it_is_registered(world):
 
 
 @scene(with_driver)
-async def test_that_it_is_gone_is_told_when_the_api_server_is_back(world):
+async def test_deregistration_is_retried_after_an_api_outage(world):
     world.api.fail = lambda *_: errors.internal("away")
     await world.deregister()
     assert listed(world)
@@ -43,7 +43,7 @@ async def test_that_it_is_gone_is_told_when_the_api_server_is_back(world):
 
 
 @scene(with_driver)
-async def test_its_count_is_asked_for_again_as_often_as_its_object_says(world):
+async def test_volume_limit_is_refreshed_at_the_update_period(world):
     world.driver.info.max_volumes_per_node = 1 << 40
     world.describe(nodeAllocatableUpdatePeriodSeconds=10)
     await world.until(lambda: listed(world) == [{**ENTRY, "allocatable": {"count": 2**31 - 1}}], limit_s=11)
@@ -53,7 +53,7 @@ async def test_its_count_is_asked_for_again_as_often_as_its_object_says(world):
 
 
 @scene(with_driver)
-async def test_a_node_that_was_deleted_and_is_made_anew_has_its_drivers_again(world):
+async def test_recreated_node_gets_its_csi_drivers_back(world):
     before = owner(world)
     world.api.remove("nodes", NODE)
     await world.until(lambda: listed(world) == [ENTRY] and owner(world) != before, limit_s=400)
@@ -69,7 +69,7 @@ async def test_a_driver_that_contradicts_the_nodes_labels_is_refused(world):
 
 
 @scene(with_driver, registered=False)
-async def test_a_pod_that_comes_for_the_drivers_label_finds_the_driver(world):
+async def test_pod_scheduled_by_the_topology_label_finds_the_driver_registered(world):
     held = world.driver.held["GetInfo"] = asyncio.Event()
     registering = asyncio.create_task(world.register())
     await world.until(lambda: world.driver.asked("GetInfo"))
@@ -81,7 +81,7 @@ async def test_a_pod_that_comes_for_the_drivers_label_finds_the_driver(world):
 
 
 @scene(with_driver, registered=False)
-async def test_a_node_that_somebody_else_made_has_its_volumes_attached_too(world):
+async def test_preexisting_node_gets_the_controller_attach_annotation(world):
     await world.stop()
     world.api.change("nodes", NODE, {"metadata": {"annotations": None}})
     await world.start().registration.registered.wait()

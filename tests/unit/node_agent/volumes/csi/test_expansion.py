@@ -30,7 +30,7 @@ def state(world):
 
 
 @scene(with_driver)
-async def test_a_volume_grows_under_a_running_pod_when_it_is_the_nodes_turn(world):
+async def test_volume_is_expanded_online_when_node_resize_is_pending(world):
     world.claim()
     await world.run_pod()
     resize(world, "ControllerResizeInProgress")
@@ -45,7 +45,7 @@ async def test_a_volume_grows_under_a_running_pod_when_it_is_the_nodes_turn(worl
 
 
 @scene(with_driver)
-async def test_one_that_grew_without_a_pod_is_finished_before_the_next_starts(world):
+async def test_offline_expansion_finishes_before_the_next_pod_starts(world):
     world.claim()
     resize(world)
     world.driver.failing["ExpandVolume"] = Code.UNAVAILABLE
@@ -59,7 +59,7 @@ async def test_one_that_grew_without_a_pod_is_finished_before_the_next_starts(wo
 
 
 @scene(with_driver)
-async def test_an_older_resizer_is_followed_by_the_sizes(world):
+async def test_expansion_works_with_a_resizer_that_sets_no_resize_status(world):
     world.claim()
     await world.run_pod()
     resize(world, None)
@@ -68,7 +68,7 @@ async def test_an_older_resizer_is_followed_by_the_sizes(world):
 
 @pytest.mark.parametrize(("mode", "sizes"), [("ReadWriteMany", {"vol-1": 2 << 30}), ("ReadWriteOnce", {})])
 @scene(with_driver)
-async def test_a_claim_that_has_grown_elsewhere_grows_here_if_nodes_share_it(world, *, mode, sizes):
+async def test_shared_pvc_expanded_on_another_node_is_expanded_here_too(world, *, mode, sizes):
     world.claim(accessModes=[mode])
     await world.run_pod()
     resize(world, **GROWN)
@@ -77,7 +77,7 @@ async def test_a_claim_that_has_grown_elsewhere_grows_here_if_nodes_share_it(wor
 
 
 @scene(with_driver)
-async def test_a_size_that_cannot_be_is_not_tried_again(world):
+async def test_infeasible_expansion_is_not_retried(world):
     world.driver.failing["ExpandVolume"] = Code.OUT_OF_RANGE
     world.claim()
     await world.run_pod()
@@ -89,7 +89,7 @@ async def test_a_size_that_cannot_be_is_not_tried_again(world):
 
 
 @scene(with_driver)
-async def test_a_size_that_keeps_failing_is_given_up_when_the_user_asks_for_another(world):
+async def test_failing_expansion_is_abandoned_when_the_request_changes(world):
     world.driver.failing["ExpandVolume"] = Code.INTERNAL
     world.claim()
     await world.run_pod()
@@ -102,7 +102,7 @@ async def test_a_size_that_keeps_failing_is_given_up_when_the_user_asks_for_anot
 
 
 @scene(with_driver)
-async def test_a_driver_that_grows_nothing_in_use_is_asked_again_for_the_next_pod(world):
+async def test_offline_only_expansion_is_retried_for_the_next_pod(world):
     world.driver.failing["ExpandVolume"] = Code.FAILED_PRECONDITION
     world.claim()
     await world.run_pod()
@@ -116,7 +116,7 @@ async def test_a_driver_that_grows_nothing_in_use_is_asked_again_for_the_next_po
 
 
 @scene(with_driver)
-async def test_a_pod_that_only_reads_does_not_grow_it(world):
+async def test_read_only_volume_is_not_expanded(world):
     world.claim()
     resize(world)
     await world.run_pod(source={"persistentVolumeClaim": {"claimName": "data", "readOnly": True}})
@@ -126,7 +126,7 @@ async def test_a_pod_that_only_reads_does_not_grow_it(world):
 
 @pytest.mark.parametrize("why", ["the driver has no such call", "the resizer says so"])
 @scene(with_driver)
-async def test_a_shared_claim_that_needs_nothing_of_nodes_is_left_alone(world, *, why):
+async def test_shared_pvc_that_needs_no_node_expansion_is_left_alone(world, *, why):
     if why == "the driver has no such call":
         world.driver.abilities.clear()
     world.claim(accessModes=["ReadWriteMany"])
@@ -140,7 +140,7 @@ async def test_a_shared_claim_that_needs_nothing_of_nodes_is_left_alone(world, *
 
 
 @scene(with_driver)
-async def test_a_file_system_grows_to_what_was_allocated_whatever_is_asked_for_by_now(world):
+async def test_file_system_expands_to_the_allocated_not_the_requested_size(world):
     world.claim()
     await world.run_pod()
     resize(world, "ControllerResizeInProgress")

@@ -18,7 +18,7 @@ DEVICE = {"volumeDevices": [{"name": "v", "devicePath": "/dev/v"}]}
 
 
 @scene(with_driver)
-async def test_a_volume_is_staged_once_and_published_for_each_pod_where_upstream_has_it(world):
+async def test_volume_is_staged_once_and_published_per_pod_at_upstreams_paths(world):
     world.claim()
     uids = [await world.run_pod(name) for name in ("a", "b")]
     digest = hashlib.sha256(b"vol-1").hexdigest()
@@ -74,7 +74,7 @@ async def test_a_pod_waits_for_its_driver_and_starts_when_that_registers(world):
     ],
 )
 @scene(with_driver)
-async def test_only_what_may_have_been_done_is_undone(world, *, call, code, history):
+async def test_only_calls_that_may_have_succeeded_are_rolled_back(world, *, call, code, history):
     world.driver.failing[call] = code
     world.claim()
     world.add_pod()
@@ -130,7 +130,7 @@ async def test_a_pod_stays_until_it_is_unpublished_and_the_data_is_never_touched
 
 
 @scene(with_driver)
-async def test_a_volume_that_its_driver_has_forgotten_is_given_up_once_its_folder_is_empty(world):
+async def test_volume_unknown_to_its_driver_is_released_once_empty(world):
     world.claim()
     await world.run_pod()
     (data := world.root / next(iter(world.driver.published)) / "data").touch()
@@ -174,7 +174,7 @@ async def test_a_volume_is_in_use_from_before_it_is_attached_until_it_is_unstage
 
 
 @scene(with_driver)
-async def test_nothing_is_staged_before_the_controller_can_know_that_it_is_in_use(world):
+async def test_volume_is_not_staged_before_it_is_reported_in_use(world):
     world.describe(attachRequired=True)
     world.attachment(attached=True)
     world.api.fail = lambda _verb, resource, _obj: errors.internal("away") if resource == "nodes" else None
@@ -187,7 +187,7 @@ async def test_nothing_is_staged_before_the_controller_can_know_that_it_is_in_us
 
 
 @scene(with_driver)
-async def test_a_pod_whose_volume_is_one_too_many_fails_and_the_count_is_renewed(world):
+async def test_attach_limit_fails_the_pod_and_refreshes_the_limit(world):
     world.describe(attachRequired=True, nodeAllocatableUpdatePeriodSeconds=3600)
     world.attachment(attached=False, attachError={"errorCode": 8, "message": "full"})
     world.driver.info.max_volumes_per_node = 3
@@ -200,7 +200,7 @@ async def test_a_pod_whose_volume_is_one_too_many_fails_and_the_count_is_renewed
 
 
 @scene(with_driver)
-async def test_a_second_pod_waits_for_a_volume_that_is_for_one(world):
+async def test_second_pod_waits_for_a_read_write_once_pod_volume(world):
     world.claim(accessModes=["ReadWriteOncePod"])
     await world.run_pod("a")
     world.add_pod("b")
@@ -212,7 +212,7 @@ async def test_a_second_pod_waits_for_a_volume_that_is_for_one(world):
 
 
 @scene(with_driver)
-async def test_a_republish_that_fails_takes_nothing_from_the_pod(world):
+async def test_failed_republish_leaves_the_pods_mount_intact(world):
     world.describe(requiresRepublish=True)
     world.claim()
     await world.run_pod()
@@ -239,7 +239,7 @@ async def test_a_block_volume_is_a_device_of_the_container(world):
 
 @pytest.mark.parametrize(("mode", "use", "field"), [("Block", None, "Mounts"), ("Filesystem", DEVICE, "Devices")])
 @scene(with_driver)
-async def test_a_volume_is_used_as_its_mode_says(world, *, mode, use, field):
+async def test_volume_mode_mismatch_fails_the_mount(world, *, mode, use, field):
     world.claim(volumeMode=mode)
     world.add_pod(use=use)
     await world.told("FailedMount", f"volume v has volumeMode {mode}, but is specified in volume{field}")

@@ -20,7 +20,7 @@ def kill(world) -> None:
 
 
 @scene(with_driver, registered=False)
-async def test_a_node_without_drivers_does_nothing_about_them(world):
+async def test_csi_manager_is_not_started_without_drivers(world):
     await world.run_pod(source={"emptyDir": {}})
     assert world.agent.context.volumes._manager is None
     assert not world.api.all("csinodes")
@@ -48,7 +48,7 @@ async def test_after_the_agents_restart_a_pod_goes_on_although_its_driver_is_awa
 
 
 @scene(with_driver)
-async def test_after_a_reboot_no_container_gets_the_bare_folder(world):
+async def test_volume_is_republished_after_a_reboot_before_containers_start(world):
     world.claim()
     await world.run_pod()
     await world.stop()
@@ -66,7 +66,7 @@ async def test_after_a_reboot_no_container_gets_the_bare_folder(world):
 @pytest.mark.parametrize("forced", [False, True])
 @pytest.mark.parametrize(("mode", "use"), MODES)
 @scene(with_driver)
-async def test_the_volume_of_a_pod_that_was_deleted_meanwhile_is_given_back(world, *, mode, use, forced):
+async def test_volume_of_a_pod_deleted_while_kubelet_was_down_is_released(world, *, mode, use, forced):
     world.describe(attachRequired=True)
     world.attachment(attached=True)
     world.claim(volumeMode=mode)
@@ -98,7 +98,7 @@ async def test_a_volume_that_was_left_staged_without_a_pod_is_unstaged(world, *,
 
 @pytest.mark.parametrize("content", [b"", b'{"driverName": "x', b"[]", b"\xff"])
 @scene(with_driver)
-async def test_a_note_that_was_cut_off_holds_up_nothing(world, *, content):
+async def test_truncated_vol_data_does_not_block_cleanup(world, *, content):
     await world.stop()
     folder = world.root / "pods/gone/volumes/kubernetes.io~csi/pv-1"
     folder.mkdir(parents=True)
@@ -108,7 +108,7 @@ async def test_a_note_that_was_cut_off_holds_up_nothing(world, *, content):
 
 
 @scene(with_driver)
-async def test_a_pod_whose_block_volume_has_lost_its_note_still_ends(world):
+async def test_pod_with_a_block_volume_terminates_without_its_vol_data(world):
     world.claim(volumeMode="Block")
     await world.run_pod(use=MODES[1][1])
     await world.stop()
@@ -119,7 +119,7 @@ async def test_a_pod_whose_block_volume_has_lost_its_note_still_ends(world):
 
 
 @scene(with_driver)
-async def test_a_node_that_stops_first_gives_back_the_volumes_of_pods_that_will_not_return(world):
+async def test_node_shutdown_releases_volumes_of_pods_that_will_not_return(world):
     world.describe(attachRequired=True)
     world.attachment(attached=True)
     world.claim()
@@ -131,7 +131,7 @@ async def test_a_node_that_stops_first_gives_back_the_volumes_of_pods_that_will_
 
 
 @scene(with_driver)
-async def test_statistics_are_the_drivers_and_one_that_hangs_does_not_hold_them_up(world):
+async def test_volume_stats_come_from_the_driver_and_survive_a_hung_call(world):
     world.claim()
     await world.run_pod()
     volumes = world.agent.context.volumes

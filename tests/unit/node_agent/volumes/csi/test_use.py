@@ -82,7 +82,7 @@ async def test_tokens_are_renewed_by_publishing_again(world, *, in_secrets):
 
 
 @scene(with_driver)
-async def test_an_inline_volume_is_only_published_and_needs_a_driver_that_has_such(world):
+async def test_inline_volume_is_only_published_and_needs_driver_support(world):
     source = {"driver": NAME, "readOnly": True, "nodePublishSecretRef": {"name": secret(world, "s", b"x")["name"]}}
     uid = world.add_pod(source={"csi": source}, serviceAccountName="sa")
     await world.told("FailedMount", f'volume mode "Ephemeral" not supported by driver {NAME} (only supports ["Pers')
@@ -115,7 +115,9 @@ async def test_an_inline_volume_is_only_published_and_needs_a_driver_that_has_su
     ],
 )
 @scene(with_driver)
-async def test_who_gives_the_files_to_the_pods_group(world, *, policy, fs_type, mode, by_driver, owned):
+async def test_fs_group_is_applied_by_kubelet_or_driver_according_to_policy(
+    world, *, policy, fs_type, mode, by_driver, owned
+):
     world.driver.abilities |= {"VOLUME_MOUNT_GROUP"} if by_driver else set()
     world.describe(fsGroupPolicy=policy)
     world.claim({"fsType": fs_type}, accessModes=[mode])

@@ -93,7 +93,7 @@ async def failures(cluster: Cluster) -> str:
 
 
 @scene(run)
-async def test_a_claim_grows_by_upstreams_states(cluster: Cluster, *, tmp_path: Path) -> None:
+async def test_pvc_expansion_goes_through_upstreams_states(cluster: Cluster, *, tmp_path: Path) -> None:
     await begin(cluster, tmp_path, addon=False)
     seen: list[JsonObject] = []
     claims = Informer(cluster.resource(PVCS), cluster.host)
@@ -113,7 +113,9 @@ async def test_a_claim_grows_by_upstreams_states(cluster: Cluster, *, tmp_path: 
 
 @pytest.mark.parametrize(("stored", "then"), [(None, True), (False, False)])
 @scene(run)
-async def test_the_class_of_an_earlier_release_lets_claims_grow(cluster: Cluster, *, stored: Any, then: bool) -> None:
+async def test_storage_class_from_an_earlier_release_allows_expansion(
+    cluster: Cluster, *, stored: Any, then: bool
+) -> None:
     classes = "storageclasses.storage.k8s.io"
     await cluster.patch(classes, "local-path", {"allowVolumeExpansion": stored})
     await cluster.serve("api:7000", User("admin", ("system:masters",)))
@@ -162,7 +164,7 @@ async def test_a_restart_removes_only_directories_that_never_got_a_volume(
 
 
 @scene(run)
-async def test_a_clone_is_made_where_its_original_is(cluster: Cluster, *, tmp_path: Path) -> None:
+async def test_clone_is_provisioned_on_its_sources_node(cluster: Cluster, *, tmp_path: Path) -> None:
     file = await begin(cluster, tmp_path, addon=False)
     await start_node(cluster, "node-2", tmp_path)
     await make(cluster, "second", "node-2", dataSource={**DATA, "name": "first"})
@@ -181,7 +183,7 @@ async def test_a_clone_is_made_where_its_original_is(cluster: Cluster, *, tmp_pa
 
 
 @scene(run)
-async def test_an_original_stays_until_it_is_copied(cluster: Cluster, *, tmp_path: Path) -> None:
+async def test_clone_source_is_kept_until_it_is_copied(cluster: Cluster, *, tmp_path: Path) -> None:
     file = await begin(cluster, tmp_path, addon=False)
     obstacle = tmp_path / "node-1" / "unfinished"
     obstacle.touch()
@@ -278,7 +280,7 @@ async def test_retained_data_are_found_again_by_their_handle(cluster: Cluster, *
 
 
 @scene(run)
-async def test_a_failure_is_told_and_tried_again_with_pauses(cluster: Cluster, *, tmp_path: Path) -> None:
+async def test_snapshot_failure_is_reported_and_retried_with_backoff(cluster: Cluster, *, tmp_path: Path) -> None:
     await begin(cluster, tmp_path)
     obstacle = tmp_path / "node-1" / "snapshots"
     obstacle.touch()

@@ -74,7 +74,7 @@ def writing(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.
 
 
 @scene(real_time, 60)
-async def test_a_copy_is_of_one_moment(*, writing: Writing) -> None:
+async def test_copy_is_crash_consistent(*, writing: Writing) -> None:
     root = writing.volume.parent
     for number in range(200):
         (writing.volume / f"between-{number}").touch()
@@ -90,7 +90,7 @@ async def test_a_copy_is_of_one_moment(*, writing: Writing) -> None:
 
 
 @scene(real_time, 60)
-async def test_a_pod_that_begins_meanwhile_spoils_the_copy(*, writing: Writing) -> None:
+async def test_copy_fails_if_a_pod_starts_using_the_volume(*, writing: Writing) -> None:
     await writing.goes_on()
     with pytest.raises(OSError, match="began to use default/data"):
         async with writing.freezer().users_frozen("default/data"):
@@ -99,7 +99,7 @@ async def test_a_pod_that_begins_meanwhile_spoils_the_copy(*, writing: Writing) 
 
 
 @scene(real_time, 60)
-async def test_the_next_agent_thaws_what_a_dead_one_left_frozen(*, writing: Writing) -> None:
+async def test_restarted_kubelet_thaws_pods_left_frozen(*, writing: Writing) -> None:
     await writing.goes_on()
     root = writing.volume.parent
     (root / "unfinished" / "tree").mkdir(parents=True)

@@ -60,7 +60,9 @@ def described(root: Path) -> dict[str, tuple[object, ...]]:
 
 @as_root
 @pytest.mark.parametrize("is_old", [False, True])
-def test_a_copy_keeps_all_that_files_have(source: Path, monkeypatch: pytest.MonkeyPatch, is_old: bool) -> None:
+def test_copy_preserves_metadata_hard_links_and_holes(
+    source: Path, monkeypatch: pytest.MonkeyPatch, is_old: bool
+) -> None:
     (source / "db").mkdir(mode=0o700)
     program = source / "db" / os.fsdecode(b"caf\xe9")
     program.write_text("x")
