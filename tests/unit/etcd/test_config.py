@@ -9,7 +9,7 @@ import pytest
 from argosy.etcd.config import Config
 
 
-def test_contradictory_flags() -> None:
+def test_contradictory_flags_are_rejected_and_cluster_id_depends_on_names() -> None:
     def config(*cluster: str, listen_peer: str = "h:1", name: str = "m1") -> Config:
         return Config(name, "/d", "h:2", listen_peer, cluster)
 

@@ -126,7 +126,7 @@ async def test_a_member_whose_disk_fails_stops_and_the_others_go_on() -> None:
 
 
 @scene(virtual_time)
-async def test_a_single_member_rests_until_it_is_asked() -> None:
+async def test_idle_single_member_rarely_ticks_but_responds_promptly() -> None:
     loop, network, disk = asyncio.get_running_loop(), MemoryNetwork(SeededRng(1), latency_s=0.001), virtual.SimDisk()
     host = Host(virtual.VirtualClock(loop), SeededRng(2), disk)
     config = Config(name="m1", data_dir="/m1", listen_client="m1:2379", initial_cluster=("m1=m1:2380",))
@@ -172,7 +172,7 @@ async def test_followers_do_not_tick_with_every_heartbeat(*, monkeypatch: pytest
 
 
 @scene(virtual_time)
-async def test_after_a_leaders_end_another_leads_in_a_part_of_the_usual_time() -> None:
+async def test_leader_exit_triggers_an_election_before_the_usual_timeout() -> None:
     """Its links are closed at once, which those of one that is only slow are not."""
     loop = asyncio.get_running_loop()
     cluster, _ = await settled()
@@ -190,7 +190,7 @@ async def test_after_a_leaders_end_another_leads_in_a_part_of_the_usual_time() -
 
 
 @scene(virtual_time)
-async def test_the_largest_request_that_the_flag_allows_reaches_the_others() -> None:
+async def test_request_of_the_maximum_allowed_size_is_replicated() -> None:
     """pysyncobj would pickle an entry that is larger than what it sends at once."""
     cluster, client = await settled(max_request_bytes=MOST_REQUEST_BYTES, snapshot_bytes=64 << 20)
     await put(client, 0, b"k", bytes(MOST_REQUEST_BYTES - 100))

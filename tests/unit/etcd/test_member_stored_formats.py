@@ -51,7 +51,7 @@ async def everything(folder):
 
 
 @pytest.mark.parametrize("archive", FORMATS, ids=lambda path: path.name)
-def test_every_object_is_there(archive, tmp_path):
+def test_every_object_is_readable_from_each_stored_format(archive, tmp_path):
     shutil.unpack_archive(archive, tmp_path)
     found = asyncio.run(asyncio.wait_for(everything(tmp_path), 30))
     stored = {}
@@ -71,7 +71,7 @@ def test_every_object_is_there(archive, tmp_path):
 
 
 @pytest.mark.parametrize("archive", USERS, ids=lambda path: path.name)
-def test_users_are_there(archive, tmp_path):
+def test_users_are_readable_from_stored_formats(archive, tmp_path):
     shutil.unpack_archive(archive, tmp_path)
 
     async def log_in():
@@ -114,7 +114,7 @@ async def keys(operator, name, *, serializable=False):
 @pytest.mark.parametrize("archive", MEMBERS, ids=lambda path: path.name)
 @pytest.mark.parametrize("name", KNOWN)
 @scene(virtual_time)
-async def test_a_member_of_a_changed_group_is_whole_by_itself(*, archive, name):
+async def test_stored_member_of_a_reconfigured_cluster_has_its_data_and_members(*, archive, name):
     """But for its last entries, of which only a majority knows that they are committed."""
     cluster, operator = opened(archive, name)
     assert await keys(operator, name, serializable=True) == KEYS
@@ -133,7 +133,7 @@ async def test_a_member_of_a_changed_group_is_whole_by_itself(*, archive, name):
 
 @pytest.mark.parametrize("archive", MEMBERS, ids=lambda path: path.name)
 @scene(virtual_time)
-async def test_a_changed_group_goes_on_and_changes_again(*, archive):
+async def test_stored_reconfigured_cluster_restarts_and_reconfigures_again(*, archive):
     cluster, operator = opened(archive, *KNOWN)
     await asyncio.wait_for(cluster.until_agreed(3), 30)
     assert await keys(operator, "m3") == KEYS

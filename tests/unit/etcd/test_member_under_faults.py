@@ -58,9 +58,7 @@ async def faults(cluster: Cluster, until: float, kinds: Sequence[int] = range(6)
 
 @pytest.mark.seeds
 @pytest.mark.parametrize("seed", SEEDS)
-def test_routine_messages_have_the_effect_that_pysyncobj_gives_them(
-    seed: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_message_fast_path_behaves_like_pysyncobj(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Members say the same at the same moments, whether or not the usual message is cut short."""
 
     async def messages() -> list[tuple[object, ...]]:
@@ -139,13 +137,13 @@ virtual_errors = (sim_cluster.RpcError,)
 
 @pytest.mark.seeds
 @pytest.mark.parametrize("seed", SEEDS)
-def test_acknowledged_steps_survive(seed: int) -> None:
+def test_acknowledged_writes_survive_faults(seed: int) -> None:
     virtual.run(scenario(seed))
 
 
 @pytest.mark.seeds
 @pytest.mark.parametrize("seed", SEEDS)
-def test_acknowledged_steps_survive_where_just_a_majority_is_asked(seed: int) -> None:
+def test_acknowledged_writes_survive_faults_with_majority_only_replication(seed: int) -> None:
     virtual.run(scenario(seed, 40.0 if SOAKING else 15.0, is_quick=True))
 
 
@@ -154,7 +152,7 @@ def test_the_same_seed_gives_the_same_run() -> None:
 
 
 @scene(virtual_time)
-async def test_the_slowest_heartbeat_that_the_flag_allows() -> None:
+async def test_leader_is_elected_with_the_longest_allowed_heartbeat_interval() -> None:
     """pysyncobj refuses elections that take longer than its own transport's patience, which is not used here."""
     cluster = Cluster(1, heartbeat_interval_s=1)
     for name in NAMES:
@@ -177,11 +175,11 @@ def caught(lies: bool = False, kinds: Sequence[int] = range(6)) -> bool:
     return False
 
 
-def test_a_disk_that_lies_is_noticed() -> None:
+def test_planted_bug_of_a_disk_ignoring_fsync_is_detected() -> None:
     assert caught(lies=True)
 
 
-def test_an_early_acknowledgement_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_planted_bug_acknowledging_before_fsync_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     early = property(lambda self: self.last_index, lambda self, value: None)
     monkeypatch.setattr(sim_member, "DISK_S", 0.2)
     virtual.run(scenario(1, 30.0, kinds=[4]))
@@ -189,7 +187,7 @@ def test_an_early_acknowledgement_is_noticed(monkeypatch: pytest.MonkeyPatch) ->
     assert caught(kinds=[4])
 
 
-def test_stock_truncation_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_planted_bug_of_stock_pysyncobj_truncation_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Engine, "acknowledge", acknowledge_and_resend)
     virtual.run(scenario(0, 10.0))
     monkeypatch.setattr(RaftGuard, "strip", lambda self, message: None)

@@ -7,7 +7,7 @@ from argosy.control_plane.autoscaler.config import Config
 from argosy.daemon import flags
 
 
-def test_flags_are_taken_in_gos_forms() -> None:
+def test_flags_are_parsed_in_go_syntax() -> None:
     arguments = """--api-servers=api:6444 --scan-interval=1m30s --scale-down-unneeded-time 45
         --expander=priority,Least-Waste --skip-nodes-with-local-storage=false --balance-similar-node-groups=true
         --cores-total=0:64 --gpu-total=nvidia-l4:0:8 --gpu-total=h100:1:2 --startup-taint=a --startup-taint=b"""
@@ -19,7 +19,7 @@ def test_flags_are_taken_in_gos_forms() -> None:
     assert config.startup_taint == ("a", "b")
 
 
-def test_a_switch_is_kept_in_the_form_that_add_ons_look_for() -> None:
+def test_boolean_flags_are_normalized_for_addons() -> None:
     given = [
         "autoscaler:--keda-scaling=true",
         "autoscaler:--scale-down-enabled=false",
@@ -45,7 +45,7 @@ def test_a_switch_is_kept_in_the_form_that_add_ons_look_for() -> None:
         ("--enable-provisioning-requests=true", "unrecognized arguments: --enable-provisioning-requests"),
     ],
 )
-def test_what_cannot_work_is_refused_before_a_cluster_starts(flag: str, said: str) -> None:
+def test_invalid_flags_are_rejected_before_the_cluster_starts(flag: str, said: str) -> None:
     with pytest.raises(ValueError, match=said):
         process_flags.read([f"autoscaler:{flag}"])
 
@@ -58,6 +58,6 @@ def test_what_cannot_work_is_refused_before_a_cluster_starts(flag: str, said: st
         ({"serve_externalgrpc": True}, "--serve-externalgrpc needs groups"),
     ],
 )
-def test_flags_that_do_not_go_together(values: dict, said: str) -> None:
+def test_conflicting_flags_are_rejected(values: dict, said: str) -> None:
     with pytest.raises(ValueError, match=said):
         Config(api_servers=(), **values).validate()

@@ -32,7 +32,7 @@ async def ready_addresses(cluster: Cluster) -> list[str]:
 
 
 @scene("with_tokens")
-async def test_the_life_of_an_application(cluster: Cluster, *, tmp_path: Path) -> None:
+async def test_application_rolls_out_end_to_end_with_all_controllers(cluster: Cluster, *, tmp_path: Path) -> None:
     ca = tmp_path / "ca.crt"
     ca.write_text("PEM")
     cluster.controllers(cluster_cidr=("10.244.0.0/16",), root_ca=str(ca), node_startup_grace_period=1e6)
@@ -79,7 +79,7 @@ async def versions(cluster: Cluster) -> dict[str, str]:
 
 
 @scene(run)
-async def test_a_quiet_cluster_is_not_written_to(cluster: Cluster) -> None:
+async def test_idle_cluster_gets_no_writes(cluster: Cluster) -> None:
     cluster.controllers("*", "-node-lifecycle-controller", cluster_cidr=("10.244.0.0/16",))
     await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}})
     cluster.kubelet("a")
@@ -94,7 +94,7 @@ async def test_a_quiet_cluster_is_not_written_to(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_another_takes_over_from_a_leader_that_died(cluster: Cluster) -> None:
+async def test_standby_manager_takes_over_from_a_dead_leader(cluster: Cluster) -> None:
     cluster.kubelet("a")
     first = cluster.controllers("deployment-controller", "replicaset-controller", leader_elect=True, identity="one")
     await cluster.settle(3)

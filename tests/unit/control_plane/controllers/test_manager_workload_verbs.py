@@ -67,7 +67,7 @@ async def pods(cluster: Cluster, name: str = "web") -> int:
 
 @pytest.mark.parametrize("resource", KINDS)
 @scene(run)
-async def test_a_workload_from_its_creation_to_its_end(cluster: Cluster, *, resource: str) -> None:
+async def test_workload_lifecycle_from_creation_to_deletion(cluster: Cluster, *, resource: str) -> None:
     await started(cluster)
     client, seen = cluster.resource(resource), []
 
@@ -135,7 +135,7 @@ async def test_a_scale_is_read_replaced_and_patched(cluster: Cluster, *, resourc
 
 
 @scene(run)
-async def test_revisions_are_objects_that_people_may_handle(cluster: Cluster) -> None:
+async def test_controller_revisions_can_be_created_and_deleted_by_users(cluster: Cluster) -> None:
     """One that is made by hand stays beside its like until the DaemonSet changes."""
     await started(cluster)
     await cluster.create("daemonsets.apps", workload("daemonsets.apps"))
@@ -163,7 +163,7 @@ async def test_revisions_are_objects_that_people_may_handle(cluster: Cluster) ->
 
 
 @scene(run)
-async def test_a_count_of_available_pods_is_there_when_it_is_zero(cluster: Cluster) -> None:
+async def test_zero_available_replicas_is_present_in_status(cluster: Cluster) -> None:
     await started(cluster)
     await cluster.create("statefulsets.apps", workload("statefulsets.apps", minReadySeconds=3600))
     await cluster.settle(5)

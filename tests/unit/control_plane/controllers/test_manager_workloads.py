@@ -64,7 +64,7 @@ async def test_a_deployment_may_have_the_longest_name(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_a_stateful_set_lives_updates_goes_back_and_goes(cluster: Cluster) -> None:
+async def test_statefulset_is_created_updated_rolled_back_and_deleted(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     cluster.kubelet("node-1", "node-2")
     await cluster.settle()
@@ -108,7 +108,7 @@ async def test_a_stateful_set_lives_updates_goes_back_and_goes(cluster: Cluster)
 
 
 @scene(run)
-async def test_daemon_set_and_replication_controller_work_by_their_roles(cluster: Cluster) -> None:
+async def test_daemonset_and_replication_controllers_work_with_their_rbac_roles(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     cluster.kubelet("node-1")
     for name in ("node-1", "node-2"):
@@ -140,7 +140,7 @@ async def test_daemon_set_and_replication_controller_work_by_their_roles(cluster
 
 
 @scene(run)
-async def test_a_deployments_generation_counts_what_its_owner_changed(cluster: Cluster) -> None:
+async def test_revision_annotation_does_not_increment_deployment_generation(cluster: Cluster) -> None:
     """Not that its controller notes the revision: `rollout status` and GitOps tools compare it."""
     cluster.controllers("deployment-controller", "replicaset-controller")
     cluster.kubelet("node-1")

@@ -101,7 +101,7 @@ async def test_questions_and_answers_are_counted_with_coredns_labels(*, api: Any
 
 
 @scene(real_time)
-async def test_buckets_are_coredns(*, api: Any) -> None:
+async def test_histogram_buckets_match_coredns(*, api: Any) -> None:
     async with serving(api) as dns:
         await udp(dns.address, query(WEB))
         found = await told(dns)
@@ -118,7 +118,7 @@ async def test_buckets_are_coredns(*, api: Any) -> None:
 
 
 @scene(real_time)
-async def test_other_resolvers_are_timed_and_what_they_are_spared_is_counted(
+async def test_upstream_queries_are_timed_and_responses_counted_by_plugin(
     *, api: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     api.resource("", "v1", "services").put(service("", "out", type="ExternalName", externalName="example.org"))
@@ -144,7 +144,7 @@ async def test_other_resolvers_are_timed_and_what_they_are_spared_is_counted(
 
 
 @scene(real_time)
-async def test_a_resolver_that_answers_nonsense_over_tcp_has_not_answered(*, api: Any) -> None:
+async def test_garbage_tcp_response_from_upstream_gives_servfail_and_is_not_timed(*, api: Any) -> None:
     async def nonsense(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readexactly(2)
         writer.write(b"\x00\x01x")
@@ -159,7 +159,7 @@ async def test_a_resolver_that_answers_nonsense_over_tcp_has_not_answered(*, api
 
 
 @scene(real_time)
-async def test_a_fault_of_the_server_is_counted_and_told_at_once(*, api: Any) -> None:
+async def test_internal_error_returns_servfail_and_counts_a_panic(*, api: Any) -> None:
     async with serving(api) as dns:
 
         def fail(name: str, kind: str) -> None:
@@ -175,7 +175,7 @@ async def test_a_fault_of_the_server_is_counted_and_told_at_once(*, api: Any) ->
 
 
 @scene(real_time)
-async def test_changes_of_headless_services_are_timed_until_their_records_are_there(*, api: Any) -> None:
+async def test_dns_programming_duration_is_measured_for_headless_services(*, api: Any) -> None:
     api.resource("", "v1", "services").put(service("None"))
     api.resource("", "v1", "services").put(service("10.96.0.81", "other"))
     slices = api.resource("discovery.k8s.io", "v1", "endpointslices")
@@ -207,7 +207,7 @@ async def test_changes_of_headless_services_are_timed_until_their_records_are_th
 
 
 @scene(real_time)
-async def test_clients_cannot_add_labels_without_end(*, api: Any) -> None:
+async def test_query_types_cannot_inflate_metric_cardinality(*, api: Any) -> None:
     async with serving(api) as dns:
         for number in range(256, 400):
             data = query(f"name-{number}.example.org")

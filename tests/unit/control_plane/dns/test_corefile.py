@@ -107,7 +107,7 @@ async def comes(dns: Dns, name: str, wanted: Any) -> None:
 
 
 @scene(real_time)
-async def test_a_stub_domain_has_its_own_resolver_from_the_moment_it_is_written(*, api: Any) -> None:
+async def test_stub_domain_forwards_to_its_resolver_as_soon_as_configured(*, api: Any) -> None:
     api.services.put(service("", "out", type="ExternalName", externalName="db.acme.test"))
     async with (
         resolver("192.0.2.1") as common,
@@ -125,7 +125,7 @@ async def test_a_stub_domain_has_its_own_resolver_from_the_moment_it_is_written(
 
 
 @scene(real_time)
-async def test_a_resolver_is_reached_by_its_services_address(*, api: Any) -> None:
+async def test_forward_to_a_cluster_ip_reaches_the_service_endpoint(*, api: Any) -> None:
     async with resolver("192.0.2.2") as own:
         api.services.put(service("10.96.0.53", "consul", ports=[{"name": "dns", "port": 53, "protocol": "UDP"}]))
         labels = {"kubernetes.io/service-name": "consul"}
@@ -146,7 +146,7 @@ async def test_a_resolver_is_reached_by_its_services_address(*, api: Any) -> Non
 
 
 @scene(real_time)
-async def test_the_options_of_forward(*, api: Any) -> None:
+async def test_forward_plugin_options_are_honored(*, api: Any) -> None:
     async with (
         resolver("192.0.2.1") as one,
         resolver("192.0.2.2") as two,
@@ -178,7 +178,7 @@ async def test_the_options_of_forward(*, api: Any) -> None:
 
 
 @scene(real_time)
-async def test_a_resolver_by_tls_has_to_have_its_name(*, api: Any, tmp_path: Any, monkeypatch: Any) -> None:
+async def test_tls_upstream_must_match_its_server_name(*, api: Any, tmp_path: Any, monkeypatch: Any) -> None:
     authority = Authority.create("own", real_host())
     authority.issue("resolver", hosts=["dns.good"], server=True).write(str(tmp_path / "own"))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -192,7 +192,7 @@ async def test_a_resolver_by_tls_has_to_have_its_name(*, api: Any, tmp_path: Any
 
 
 @scene(real_time)
-async def test_hosts_come_from_the_block_and_from_a_key(*, api: Any) -> None:
+async def test_hosts_plugin_reads_inline_entries_and_a_configmap_key(*, api: Any) -> None:
     block = """hosts /etc/coredns/NodeHosts {
         192.0.2.7 Git.Acme.test git   # the server
         2001:db8::7 git.acme.test
@@ -302,7 +302,7 @@ class Ahead:
 
 
 @scene(real_time)
-async def test_the_usual_cache_keeps_others_names_for_30_seconds_and_the_clusters_never(*, api: Any) -> None:
+async def test_default_cache_keeps_external_names_30_seconds_and_no_cluster_names(*, api: Any) -> None:
     usual(api, "")
     time = Ahead()
     async with resolver("192.0.2.1") as far, serving(api, time.host, upstream=(far.address,)) as dns:
@@ -343,7 +343,7 @@ async def test_the_cache_is_bounded_fetches_ahead_and_serves_stale_answers(*, ap
 
 
 @scene(real_time)
-async def test_the_options_of_kubernetes(*, api: Any) -> None:
+async def test_kubernetes_plugin_options_are_honored(*, api: Any) -> None:
     api.namespaces.put(NAMESPACE)
     api.services.put(service("10.96.0.80"))
     put(api, ". {\n kubernetes cluster.local in-addr.arpa {\n ttl 30\n }\n forward . /etc/resolv.conf\n}")
@@ -370,7 +370,7 @@ async def test_questions_are_logged_a_line_each(*, api: Any, caplog: pytest.LogC
 
 
 @scene(real_time)
-async def test_a_faulty_corefile_is_told_of_and_changes_nothing(*, api: Any) -> None:
+async def test_invalid_corefile_emits_an_event_and_keeps_the_old_config(*, api: Any) -> None:
     usual(api, "hosts {\n 192.0.2.7 git.test\n fallthrough\n}")
     async with resolver("192.0.2.1") as far:
         async with serving(api, upstream=(far.address,)) as dns:
@@ -400,7 +400,7 @@ async def test_a_faulty_corefile_is_told_of_and_changes_nothing(*, api: Any) -> 
     ],
 )
 @scene(real_time)
-async def test_a_corefile_is_taken_as_people_save_it(*, change: Any, api: Any) -> None:
+async def test_corefile_is_accepted_in_common_editor_formats(*, change: Any, api: Any) -> None:
     put(api, change(USUAL.replace("    ready", f'    rewrite name "shop.test" {WEB}')))
     api.services.put(service("10.96.0.80"))
     async with serving(api) as dns:
@@ -435,7 +435,7 @@ FAULTS = {
 
 
 @scene(real_time)
-async def test_faults_are_named_with_their_line_and_no_text_breaks_the_reader(*, api: Any) -> None:
+async def test_corefile_errors_name_their_line_and_no_input_crashes_the_parser(*, api: Any) -> None:
     async with serving(api) as dns:
         around = dns._reloader._around
     for text, message in FAULTS.items():
@@ -452,7 +452,7 @@ async def test_faults_are_named_with_their_line_and_no_text_breaks_the_reader(*,
 
 
 @scene(real_time)
-async def test_an_api_server_of_an_earlier_release_that_shows_it_no_config_map_is_no_outage(*, api: Any) -> None:
+async def test_forbidden_corefile_configmap_falls_back_to_the_default_config(*, api: Any) -> None:
     usual(api, "hosts {\n 192.0.2.7 git.test\n fallthrough\n}")
 
     async def forbidden(**_: Any) -> None:

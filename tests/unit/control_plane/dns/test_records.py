@@ -54,7 +54,7 @@ def test_cluster_ip_service() -> None:
     assert said(known.ask("80.0.96.10.in-addr.arpa", "PTR")) == ["web.production.svc.cluster.local"]
 
 
-def test_no_data_and_no_such_name_differ() -> None:
+def test_nodata_and_nxdomain_are_distinguished() -> None:
     known = zone(*service_records(CLUSTER_IP, [], DOMAIN))
     for name, kind in (
         ("web.production.svc.cluster.local", "MX"),
@@ -121,7 +121,7 @@ def test_external_name_is_an_alias_followed_within_the_zone() -> None:
     assert known.ask("loop.production.svc.cluster.local", "A").outcome is Outcome.NODATA
 
 
-def test_a_chain_of_aliases_has_as_many_as_corednss_at_most() -> None:
+def test_cname_chain_length_is_limited_like_coredns() -> None:
     """`len(previousRecords) > 7` ends CoreDNS's (plugin/backend_lookup.go)."""
     known = zone(*service_records(CLUSTER_IP, [], DOMAIN))
     before = "web"
@@ -134,7 +134,7 @@ def test_a_chain_of_aliases_has_as_many_as_corednss_at_most() -> None:
     assert known.ask("a9.production.svc.cluster.local", "A").outcome is Outcome.NODATA
 
 
-def test_the_plain_name_of_a_service_has_every_port() -> None:
+def test_srv_query_for_the_service_name_returns_every_port() -> None:
     ports = [{"port": 53, "name": "dns", "protocol": "UDP"}, {"port": 53, "name": "tcp"}, {"port": 9153}]
     records = service_records(service("web", clusterIP="10.96.0.80", ports=ports), [], DOMAIN)
     name = "web.production.svc.cluster.local"
@@ -148,7 +148,7 @@ def test_the_plain_name_of_a_service_has_every_port() -> None:
         assert [(record.value, record.port) for record in found] == [(f"10-0-0-1.{name}", 80)]
 
 
-def test_pod_names_are_their_address() -> None:
+def test_dashed_pod_names_resolve_to_their_ip() -> None:
     known = zone()
     assert said(known.ask("10-244-1-5.production.pod.cluster.local", "A")) == ["10.244.1.5"]
     assert known.ask("10-244-1-5.production.pod.cluster.local", "AAAA").outcome is Outcome.NODATA

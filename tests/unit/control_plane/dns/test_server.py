@@ -134,7 +134,7 @@ async def test_headless_endpoints_come_and_go(*, api: Any) -> None:
 
 
 @scene(real_time)
-async def test_long_answers_are_cut_over_udp_and_whole_over_tcp(*, api: Any) -> None:
+async def test_long_responses_are_truncated_over_udp_and_complete_over_tcp(*, api: Any) -> None:
     ips = [f"10.0.{number // 200}.{number % 200}" for number in range(300)]
     api.resource("", "v1", "services").put(service("None"))
     api.resource("discovery.k8s.io", "v1", "endpointslices").put(
@@ -162,7 +162,7 @@ async def test_long_answers_are_cut_over_udp_and_whole_over_tcp(*, api: Any) -> 
 
 
 @scene(real_time)
-async def test_the_zone_tells_of_itself_and_edns_is_answered_in_kind(*, api: Any) -> None:
+async def test_zone_serves_its_soa_and_echoes_edns(*, api: Any) -> None:
     async with serving(api) as dns:
         told = DNSRecord.parse(await udp(dns.address, query("cluster.local", "SOA")))
         assert [str(record.rname) for record in told.rr] == ["cluster.local."] and told.rr[0].rtype == QTYPE.SOA
@@ -239,7 +239,7 @@ async def test_external_names_are_completed_with_addresses_from_outside(*, api: 
 
 
 @scene(real_time)
-async def test_a_dead_resolver_is_given_up_and_holds_up_nobody(*, api: Any) -> None:
+async def test_dead_upstream_times_out_without_blocking_other_queries(*, api: Any) -> None:
     api.resource("", "v1", "services").put(service("", "out", type="ExternalName", externalName="example.org"))
     api.resource("", "v1", "services").put(service("10.96.0.80"))
     loop = asyncio.get_running_loop()

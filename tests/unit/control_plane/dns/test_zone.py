@@ -25,7 +25,7 @@ owned = st.lists(
 
 
 @given(st.lists(st.tuples(st.sampled_from(["one", "two"]), owned), max_size=8))
-def test_the_index_after_changes_is_the_index_built_anew(steps: list[tuple[str, list[Record]]]) -> None:
+def test_incrementally_updated_index_equals_a_rebuilt_one(steps: list[tuple[str, list[Record]]]) -> None:
     changed = Zone(DOMAIN, lambda _: False)
     state: dict[str, list[Record]] = {}
     for owner, found in steps:

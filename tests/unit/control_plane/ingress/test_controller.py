@@ -110,14 +110,16 @@ async def test_another_controllers_status_stays(cluster: Cluster, edge: Edge) ->
 
 
 @scene(run)
-async def test_the_same_address_written_by_another_stays(cluster: Cluster, edge: Edge) -> None:
+async def test_our_address_on_an_ingress_of_another_class_is_not_removed(cluster: Cluster, edge: Edge) -> None:
     await cluster.create(INGRESSES, of_class("foreign"))
     await cluster.patch(INGRESSES, "default/web", {"status": {"loadBalancer": {"ingress": US}}}, "status")
     assert await edge.state() == (False, US)
 
 
 @scene(run)
-async def test_a_class_that_goes_or_changes_its_controller(cluster: Cluster, edge: Edge) -> None:
+async def test_ingress_is_dropped_when_its_class_is_deleted_or_changes_controller(
+    cluster: Cluster, edge: Edge
+) -> None:
     await cluster.create(INGRESSES, of_class("nginx"))
     assert await edge.state() == (True, US)
     await cluster.delete(CLASSES, "nginx")
@@ -130,7 +132,7 @@ async def test_a_class_that_goes_or_changes_its_controller(cluster: Cluster, edg
 
 
 @scene(run)
-async def test_one_from_before_there_was_a_default_class_belongs_to_it(cluster: Cluster, edge: Edge) -> None:
+async def test_classless_ingress_is_served_by_a_later_default_class(cluster: Cluster, edge: Edge) -> None:
     """Whoever adds an ingress to a running cluster has Ingresses already."""
     await cluster.create(INGRESSES, of_class(None))
     assert await edge.state() == (False, [])
@@ -159,7 +161,7 @@ async def test_without_a_class_only_the_annotation_nginx_counts(cluster: Cluster
 
 
 @scene(run)
-async def test_one_in_deletion_is_served_until_it_is_gone(cluster: Cluster, edge: Edge) -> None:
+async def test_terminating_ingress_is_served_until_it_is_removed(cluster: Cluster, edge: Edge) -> None:
     made = of_class("nginx")
     made["metadata"]["finalizers"] = ["example.com/wait"]
     await cluster.create(INGRESSES, made)
@@ -170,7 +172,7 @@ async def test_one_in_deletion_is_served_until_it_is_gone(cluster: Cluster, edge
 
 
 @scene(run)
-async def test_secrets_of_any_type_serve_as_soon_as_they_are_there(cluster: Cluster, edge: Edge) -> None:
+async def test_secrets_of_any_type_are_used_as_soon_as_they_exist(cluster: Cluster, edge: Edge) -> None:
     made = of_class("nginx")
     made["metadata"]["annotations"] = {PREFIX + "auth-type": "basic", PREFIX + "auth-secret": "users"}
     made["spec"]["tls"] = [{"hosts": ["web.test"], "secretName": "pair"}]
@@ -198,7 +200,7 @@ async def test_secrets_of_any_type_serve_as_soon_as_they_are_there(cluster: Clus
 
 
 @scene(run)
-async def test_what_is_wrong_is_told_once(cluster: Cluster, edge: Edge) -> None:
+async def test_rejected_event_is_emitted_once(cluster: Cluster, edge: Edge) -> None:
     await cluster.create(INGRESSES, of_class("nginx"))
     await edge.state()
     await cluster.patch(INGRESSES, "default/web", {"metadata": {"labels": {"touched": "yes"}}})
@@ -208,7 +210,7 @@ async def test_what_is_wrong_is_told_once(cluster: Cluster, edge: Edge) -> None:
 
 
 @scene(run)
-async def test_protection_that_is_not_there_is_told_once_a_change(cluster: Cluster, edge: Edge) -> None:
+async def test_unavailable_protection_emits_one_warning_per_change(cluster: Cluster, edge: Edge) -> None:
     await cluster.create(INGRESSES, of_class("nginx"))
     said, names = "answers 503, as it asks for what cannot be had: ", []
     for name in ("auth-snippet", "configuration-snippet"):
@@ -223,7 +225,9 @@ async def test_protection_that_is_not_there_is_told_once_a_change(cluster: Clust
 
 
 @scene(run)
-async def test_one_that_nginx_refuses_is_told_so_and_nobody_else_notices(cluster: Cluster, edge: Edge) -> None:
+async def test_ingress_rejected_by_nginx_gets_an_event_and_others_are_unaffected(
+    cluster: Cluster, edge: Edge
+) -> None:
     refused = ingress("bad", ("refused.test", [path("/")]), space="default", ingressClassName="nginx")
     await cluster.create(INGRESSES, refused)
     await cluster.create(INGRESSES, of_class("nginx"))

@@ -57,7 +57,7 @@ def test_default_backends_take_only_what_no_rule_takes(edge: Edge) -> None:
     assert found.complaints == {"d/a": (), "d/b": ()}
 
 
-def test_headers_bodies_and_answers_in_parts(edge: Edge) -> None:
+def test_headers_body_size_limits_and_streamed_responses(edge: Edge) -> None:
     edge.serve(
         ingress("a", ("x.test", [path("/")])),
         ingress("b", ("big.test", [path("/")]), annotations={BODY_SIZE: "0"}),
@@ -135,7 +135,7 @@ def test_tls_by_host(edge: Edge) -> None:
     assert edge.ask_tls("x.test", renewed).who == "web"
 
 
-def test_every_host_has_a_name_below_localhost(edge: Edge) -> None:
+def test_every_host_is_also_served_under_localhost(edge: Edge) -> None:
     """Whoever comes by a port of the machine names it, and it takes TLS as well."""
     own = certificate("x.test", "x.test.demo.localhost")
     edge.secrets(own=own)
@@ -188,7 +188,7 @@ def test_a_websocket_lives_through_a_reload(edge: Edge) -> None:
         pass
 
 
-def test_what_only_nginx_refuses_keeps_nobody_else_from_being_served(edge: Edge, servers: dict[str, str]) -> None:
+def test_ingress_rejected_by_nginx_does_not_block_others(edge: Edge, servers: dict[str, str]) -> None:
     """An upstream as it could come from an address that our own checks let through."""
     good, other = ingress("good", ("x.test", [path("/")])), ingress("other", ("y.test", [path("/", "other")]))
     edge.serve(good, other)

@@ -15,7 +15,7 @@ from tests.unit.control_plane.ingress.edge import Edge, certificate
 from tests.unit.control_plane.ingress.objects import ingress, path
 
 
-def test_half_close_is_left_out_only_where_we_wrote_it() -> None:
+def test_proxy_half_close_is_stripped_for_old_nginx_only_as_a_directive() -> None:
     ours = streams._server(["10.0.0.1:80", "[::1]:80"], "pods", "proxy_half_close on;")
     theirs = '    add_header X-Note "proxy_half_close on; ssl_reject_handshake on;";'
     text = f"{ours}\n{theirs}"

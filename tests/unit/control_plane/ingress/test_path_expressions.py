@@ -16,5 +16,5 @@ from argosy.control_plane.ingress import path_expressions
         ("/(*FAIL)", False), ("/(?i)a", False),
     ],
 )  # fmt: skip
-def test_which_expressions_nginx_is_given(text: str, valid: bool) -> None:
+def test_path_regexes_are_validated_for_nginx(text: str, valid: bool) -> None:
     assert path_expressions.is_valid(text) is valid

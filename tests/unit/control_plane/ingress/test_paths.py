@@ -10,7 +10,7 @@ ANY = "ImplementationSpecific"
 REGEX = {f"{PREFIX}use-regex": "true"}
 
 
-def test_groups_in_rewrites_as_charts_have_them(edge: Edge) -> None:
+def test_rewrite_target_capture_groups_work_as_in_common_charts(edge: Edge) -> None:
     """Grafana's documentation, KubeRay's chart, and ingress-nginx's own example."""
     made = {
         "grafana.test": ("/grafana/?(.*)", "Prefix", "/$1"),
@@ -37,7 +37,7 @@ def test_groups_in_rewrites_as_charts_have_them(edge: Edge) -> None:
     assert [edge.ask(host, "/else").status for host in made] == [404] * len(made)
 
 
-def test_expressions_are_for_all_paths_of_a_host(edge: Edge) -> None:
+def test_use_regex_applies_to_all_paths_of_a_host(edge: Edge) -> None:
     """The examples of ingress-nginx's page on path matching, with its answers."""
     edge.serve(
         ingress("one", ("test.com", [path("/foo/bar"), path("/foo/bar/", "other")])),
@@ -59,7 +59,7 @@ def test_expressions_are_for_all_paths_of_a_host(edge: Edge) -> None:
     assert {(host, text): edge.ask(host, text).who for host, text in wanted} == wanted
 
 
-def test_implementation_specific_paths_are_how_a_request_begins(edge: Edge) -> None:
+def test_implementation_specific_paths_match_as_string_prefixes(edge: Edge) -> None:
     paths = [path("/foo", kind=ANY), path("/foo", "other"), path("/dir/", "rest", ANY), path("/a(b", "rest", ANY)]
     edge.serve(ingress("a", ("x.test", paths)), ingress("b", ("y.test", [path("/", kind=ANY)])))
     wanted: dict[str, str | int] = {
@@ -71,7 +71,7 @@ def test_implementation_specific_paths_are_how_a_request_begins(edge: Edge) -> N
     assert edge.ask("y.test", "/z").who == "web"
 
 
-def test_an_expression_that_nginx_would_refuse_is_told_and_others_are_served(edge: Edge) -> None:
+def test_invalid_regex_path_is_reported_and_others_are_served(edge: Edge) -> None:
     bad = ["/a(b", "/[z-a]", "/(?<host>x)", "/x{99999}", "/a**", "/é(.*)"]
     found = edge.serve(
         ingress("a", ("x.test", [*(path(text, kind=ANY) for text in bad), path("/ok")]), annotations=REGEX),

@@ -64,7 +64,7 @@ def of(name: str, host: str = "", age: int = 1) -> JsonObject:
 
 
 @pytest.mark.parametrize("bad", [(), (0,), (999,), (3, 4, 700), tuple(range(0, 1000, 50))])
-def test_all_that_are_refused_by_themselves_are_found_in_few_checks(bad: Sequence[int]) -> None:
+def test_individually_rejected_ingresses_are_found_in_few_config_checks(bad: Sequence[int]) -> None:
     items = [of(f"i{number}") for number in range(1000)]
     nginx = Picky(*(together(f"i{number}") for number in bad))
 
@@ -77,7 +77,7 @@ def test_all_that_are_refused_by_themselves_are_found_in_few_checks(bad: Sequenc
     assert sum(nginx.asked) <= 1000 * (1 + 2 * len(bad)), "in Ingresses that nginx had to read"
 
 
-def test_where_two_do_not_go_together_the_older_stays_and_what_is_served_stays_first() -> None:
+def test_ingress_conflict_prefers_the_served_one_then_the_older() -> None:
     world = World(together("a", "b"))
     others = [of(f"i{number}", age=3) for number in range(5)]
     assert world.serve(*others, of("a", age=2), of("b", age=1)) >= {"b", "i0", "i4"}
@@ -89,7 +89,7 @@ def test_where_two_do_not_go_together_the_older_stays_and_what_is_served_stays_f
     assert world.refused == {"d/b"}
 
 
-def test_a_refused_one_is_served_as_it_was_and_tried_again_when_it_changes() -> None:
+def test_rejected_ingress_keeps_its_last_good_version_until_it_changes() -> None:
     world = World(together("bad"), together("worse"))
     world.serve(of("x"), of("y"))
     assert world.serve(of("x", "bad"), of("y")) == {"x", "y"}
@@ -106,7 +106,7 @@ def test_a_refused_one_is_served_as_it_was_and_tried_again_when_it_changes() -> 
     assert world.refused == set()
 
 
-def test_what_was_served_and_is_not_accepted_any_more_goes() -> None:
+def test_served_ingress_that_nginx_no_longer_accepts_is_dropped() -> None:
     """As when an address behind it is one that nginx does not take."""
     world = World()
     x, y = of("x"), of("y")
@@ -118,7 +118,7 @@ def test_what_was_served_and_is_not_accepted_any_more_goes() -> None:
     assert world.serve(of("x", "worse"), y) == {"y"}, "neither as it is nor as it was"
 
 
-def test_an_nginx_that_refuses_everything_is_no_ingresss_fault() -> None:
+def test_nginx_rejecting_every_config_is_not_blamed_on_an_ingress() -> None:
     world = World(lambda _: True)
     with pytest.raises(NginxError, match="refuses any configuration: rule 0"):
         world.serve(of("x"), of("y"))

@@ -56,14 +56,14 @@ def test_exact_wins_over_prefix_and_prefixes_are_whole_elements() -> None:
     assert "d_root_80" in block(config, "x", "/")
 
 
-def test_the_older_ingress_has_a_path_that_two_claim() -> None:
+def test_older_ingress_wins_a_contested_path() -> None:
     young = ingress("a", ("x", [path("/", "young")]), age="2026-02-01T00:00:00Z")
     found = build(young, ingress("b", ("x", [path("/", "old")])))
     assert "d_old_80" in block(text(found), "x", "/")
     assert found.complaints == {"d/b": (), "d/a": ("path '/' of host 'x' is served by another Ingress or rule",)}
 
 
-def test_a_slash_at_the_end_of_a_prefix_makes_no_other_path_of_it_unless_paths_are_expressions() -> None:
+def test_trailing_slash_prefix_is_a_duplicate_unless_use_regex() -> None:
     both = [path("/foo", "one"), path("/foo/", "two")]
     taken = "path '/foo/' of host 'x' is served by another Ingress or rule"
     assert build(ingress("a", ("x", both))).complaints == {"d/a": (taken,)}
@@ -71,14 +71,14 @@ def test_a_slash_at_the_end_of_a_prefix_makes_no_other_path_of_it_unless_paths_a
 
 
 @pytest.mark.parametrize("name", ["gone", "empty"])
-def test_what_has_no_endpoints_answers_503(name: str) -> None:
+def test_backend_without_endpoints_returns_503(name: str) -> None:
     found = build(ingress("a", ("x", [path("/", name), path("/ok", "web")])))
     assert "return 503" in block(text(found), "x", "/")
     assert "d_web_80" in block(text(found), "x", '"/ok/"')
     assert bool(found.complaints["d/a"]) == (name == "gone")
 
 
-def test_tls_redirects_and_a_bad_secret_has_a_certificate_of_our_own() -> None:
+def test_tls_redirects_http_and_a_bad_secret_uses_the_fake_certificate() -> None:
     tls = [{"hosts": ["x"], "secretName": "s"}]
     whole = text(build(ingress("a", ("x", [path("/")]), tls=tls), certificates={"s": "/tls/s.pem"}))
     assert "return 308" in block(whole, "x", "/")
@@ -97,7 +97,7 @@ def test_default_backends_take_what_no_rule_takes() -> None:
     assert "return 404" in block(text(build(ingress("a", ("x", [path("/foo")])))), "x", "/")
 
 
-def test_services_of_different_namespaces_share_nothing() -> None:
+def test_services_of_different_namespaces_get_distinct_upstreams() -> None:
     found = build(
         ingress("x", ("x", [path("/", "b-c")]), space="a"),
         ingress("x", ("y", [path("/", "c")]), space="a-b"),
@@ -106,13 +106,13 @@ def test_services_of_different_namespaces_share_nothing() -> None:
     assert "a_b-c_80" in block(text(found), "x", "/") and "a-b_c_80" in block(text(found), "y", "/")
 
 
-def test_rewrites_that_are_refused() -> None:
+def test_invalid_rewrite_targets_return_503() -> None:
     for target in ("$1", "/a$1", 'x"', "/$2", "relative", "/" + "x" * 5000):
         found = build(ingress("a", ("x", [path("/api")]), annotations={REWRITE: target}))
         assert found.complaints["d/a"] and "return 503" in block(text(found), "x", '"/api/"')
 
 
-def test_unknown_annotations_and_bad_values_are_told() -> None:
+def test_unknown_annotations_and_bad_values_are_reported() -> None:
     annotations = {f"{PREFIX}server-snippet": "x", BODY_SIZE: "8m; evil", SSL_REDIRECT: "perhaps"}
     found = build(ingress("a", ("x", [path("/")]), annotations=annotations))
     assert len(found.complaints["d/a"]) == 3 and "evil" not in text(found) and "server-snippet" not in text(found)
@@ -142,16 +142,16 @@ def test_nothing_that_validation_lets_through_breaks_nginx(
 
 
 @pytest.mark.parametrize("size", ["9999999999g", "999999999g", "٣m"])
-def test_sizes_that_nginx_would_refuse(tmp_path: Path, size: str) -> None:
+def test_out_of_range_body_sizes_do_not_break_the_nginx_config(tmp_path: Path, size: str) -> None:
     found = build(ingress("a", ("x", [path("/")]), annotations={BODY_SIZE: size}))
     assert refusal(tmp_path, text(found, str(tmp_path))) == ""
 
 
-def test_a_refused_configuration_is_told(tmp_path: Path) -> None:
+def test_rejected_config_returns_the_nginx_error(tmp_path: Path) -> None:
     assert refusal(tmp_path, "events {}\nnonsense;") == 'unknown directive "nonsense"'
 
 
-def test_an_nginx_that_ends_early_says_nothing_about_a_configuration(
+def test_killed_nginx_check_raises_instead_of_judging_the_config(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     program = tmp_path / "nginx"

@@ -24,7 +24,7 @@ from argosy.wire.server_tls import ServerContext
         ("127.0.0.1", (), False),
     ],
 )
-def test_a_node_is_known_by_its_address_or_as_itself(
+def test_node_certificate_must_name_its_address_or_identify_a_node(
     tmp_path: Path, name: str, hosts: tuple[str, ...], is_taken: bool
 ) -> None:
     authority = pki.Authority.create("ca", real_host())

@@ -40,7 +40,7 @@ def test_a_pod_with_a_new_container_waits_for_its_second_scrape() -> None:
     assert cores(window, "a") == {"web": 0.0, "side": 0.1}
 
 
-def test_what_is_gone_is_forgotten() -> None:
+def test_removed_pods_and_nodes_are_dropped() -> None:
     window = Window()
     for at, cpu in ((0, 0.0), (15, 3.0)):
         window.add("n", scraped(at, a__web=cpu, b__web=cpu))
@@ -50,7 +50,7 @@ def test_what_is_gone_is_forgotten() -> None:
     assert window.pod("default", "b") is None and window.nodes == {}
 
 
-def test_a_pod_that_moved_is_the_new_nodes() -> None:
+def test_pod_that_moved_uses_the_metrics_of_its_new_node() -> None:
     window = Window()
     for at, cpu in ((0, 0.0), (15, 3.0)):
         window.add("old", scraped(at, a__web=cpu))
@@ -59,7 +59,7 @@ def test_a_pod_that_moved_is_the_new_nodes() -> None:
     assert cores(window, "a") == {"web": 0.4}
 
 
-def test_a_nodes_own_text_is_understood() -> None:
+def test_kubelet_resource_metrics_text_is_parsed() -> None:
     group = GroupUsage(2_500_000_000, 4097, 4096, 0, 0, 0, None, 0, 0)
     pod = {"metadata": {"name": "a", "namespace": "default"}}
     web = ContainerUsage("1", "web", "image", 1.0, "/a/1", group)
@@ -70,7 +70,7 @@ def test_a_nodes_own_text_is_understood() -> None:
     assert found.containers == {("default", "a", "web"): Point(1000.25, 2.5, 4096)}
 
 
-def test_values_that_make_no_sense_are_left_out() -> None:
+def test_invalid_sample_values_are_dropped() -> None:
     labels = 'container="c",namespace="n",pod="p"'
     body = "\n".join(
         [

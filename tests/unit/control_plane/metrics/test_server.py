@@ -16,7 +16,7 @@ externalRules:
 
 
 @scene(run)
-async def test_a_prometheus_that_is_away_is_told_of_and_asked_again(world: World) -> None:
+async def test_unreachable_prometheus_emits_an_event_and_is_retried(world: World) -> None:
     """An autoscaler only hears that there is no such metric."""
     data = {"prometheus-url": "http://10.0.0.9:9090", "config.yaml": RULES}
     settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "metrics-adapter"}, "data": data}

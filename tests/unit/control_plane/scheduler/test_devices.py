@@ -31,7 +31,7 @@ def on(name: str) -> JsonObject:
 
 
 @scene(run)
-async def test_a_burst_of_pods_gets_each_device_once_and_the_rest_follow(cluster: Cluster) -> None:
+async def test_burst_of_pods_never_shares_a_device_and_the_rest_wait(cluster: Cluster) -> None:
     slices = [resource_slice(name, "d0", "d1", "d2", node=name) for name in "ab"]
     world = await Devices.start(cluster, *slices, template("one"), *(claiming(f"p{at}", "t:one") for at in range(7)))
     held = {name: await world.devices(name) for name in (f"p{at}" for at in range(7))}
@@ -46,7 +46,7 @@ async def test_a_burst_of_pods_gets_each_device_once_and_the_rest_follow(cluster
 
 
 @scene(run)
-async def test_a_pod_comes_again_with_its_claim_its_class_and_its_devices(cluster: Cluster) -> None:
+async def test_pod_is_retried_when_its_claim_class_and_devices_appear(cluster: Cluster) -> None:
     world = await Devices.start(cluster, claiming("p", "c"))
     assert (await world.why("p"), world.scheduler.queue.held_back()) == (
         "",
@@ -67,7 +67,7 @@ async def test_a_pod_comes_again_with_its_claim_its_class_and_its_devices(cluste
 
 
 @scene(run)
-async def test_pods_share_a_claim_until_the_last_is_gone_and_then_it_is_used_anew(cluster: Cluster) -> None:
+async def test_shared_claim_is_reallocated_after_its_last_pod_is_gone(cluster: Cluster) -> None:
     slices = [resource_slice(name, "d", node=name) for name in "ab"]
     world = await Devices.start(cluster, *slices, claim("c"), *(claiming(name, "c", **on("a")) for name in "pqr"))
     await world.add(claiming("far", "c", **on("b")))
@@ -97,7 +97,7 @@ async def test_a_claim_that_nobody_uses_is_deallocated_for_a_pod_that_cannot_rea
 
 
 @scene(run)
-async def test_the_node_with_the_preferred_alternative_wins_and_labels_lead_to_shared_devices(
+async def test_preferred_subrequest_wins_and_node_selectors_reach_shared_devices(
     cluster: Cluster,
 ) -> None:
     rack = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "rack", "operator": "Exists"}]}]}
@@ -125,7 +125,9 @@ async def test_a_selector_that_fails_on_a_possible_node_is_an_error(cluster: Clu
 
 
 @scene(run)
-async def test_a_search_that_is_given_up_is_an_error(cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_allocation_over_its_step_limit_is_an_error(
+    cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(allocator, "MAX_STEPS", 2)
     world = await Devices.start(
         cluster, resource_slice("a", "x", "y", "z"), claim("c", option(3)), claiming("p", "c")
@@ -137,7 +139,9 @@ async def test_a_search_that_is_given_up_is_an_error(cluster: Cluster, *, monkey
 
 
 @scene(run)
-async def test_a_pod_costs_only_the_nodes_that_changed(cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_device_search_is_repeated_only_for_changed_nodes(
+    cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch
+) -> None:
     names = "abcdefghijklmnop"
     slices = [resource_slice(name, "d0", "d1", node=name) for name in names[:8]]
     world = await Devices.start(cluster, *slices, template("one"), claiming("plain"), nodes=names)
@@ -165,7 +169,7 @@ async def report(world: Devices, condition: str) -> None:
 
 
 @scene(run)
-async def test_binding_waits_for_the_driver_and_begins_anew_when_that_fails_or_is_late(cluster: Cluster) -> None:
+async def test_binding_waits_for_device_conditions_and_retries_on_failure_or_timeout(cluster: Cluster) -> None:
     slow = device("d", offer={"bindingConditions": ["Attached"], "bindingFailureConditions": ["Broken"]})
     world = await Devices.start(cluster, resource_slice("a", slow), claim("c"), claiming("p", "c"))
     assert await cluster.events("BindingConditionsPending") == ["waiting for binding conditions for device on node a"]

@@ -38,7 +38,7 @@ async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> 
     ],
 )
 @scene(real_time)
-async def test_both_sides_are_checked(
+async def test_extender_tls_verifies_both_server_and_client(
     *, given: dict[str, Any], works: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)

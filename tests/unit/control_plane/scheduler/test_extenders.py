@@ -53,7 +53,7 @@ def nodes(api: FakeApi) -> None:
 
 
 @scene(run, file(extender("filter", host="two", ignorable=True), extender("filter", nodeCacheCapable=False)))
-async def test_each_filter_gets_what_is_left_and_ignorable_ones_come_last(
+async def test_filter_extenders_are_chained_and_ignorable_ones_run_last(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     nodes(api)
@@ -67,7 +67,7 @@ async def test_each_filter_gets_what_is_left_and_ignorable_ones_come_last(
 
 
 @pytest.mark.parametrize(("weight", "where"), [(1, "a"), (3, "c")])
-def test_a_point_of_an_extender_is_ten_of_a_plugin_times_its_weight(weight: int, where: str) -> None:
+def test_extender_score_is_scaled_by_ten_times_its_weight(weight: int, where: str) -> None:
     async def place(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
         nodes(api)
         serve(api, lambda _: [{"Host": "c", "Score": 1}, {"host": "unknown", "score": 10}])
@@ -79,7 +79,7 @@ def test_a_point_of_an_extender_is_ten_of_a_plugin_times_its_weight(weight: int,
 
 
 @scene(run, file(extender("filter")))
-async def test_its_reasons_are_told_and_a_nodes_annotation_asks_it_anew(
+async def test_extender_reasons_are_reported_and_node_annotations_trigger_a_retry(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     nodes(api)
@@ -111,7 +111,7 @@ async def test_its_reasons_are_told_and_a_nodes_annotation_asks_it_anew(
     ],
 )
 @scene(run, file(extender("filter", **MANAGES), extender("filter", ignorable=True)))
-async def test_a_failure_holds_a_pod_back_unless_it_is_ignorable(
+async def test_extender_failure_blocks_the_pod_unless_ignorable(
     api: FakeApi, _scheduler: Scheduler, _host: Host, *, answer: object, message: str
 ) -> None:
     nodes(api)
@@ -126,7 +126,7 @@ async def test_a_failure_holds_a_pod_back_unless_it_is_ignorable(
 
 
 @scene(run, file(extender("filter", httpTimeout="3s", **MANAGES), extender("filter", host="two")), parallel_binds=1)
-async def test_only_its_own_pods_wait_for_a_slow_one_the_most_important_first(
+async def test_slow_extender_delays_only_its_own_pods_in_priority_order(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     nodes(api)
@@ -142,7 +142,7 @@ async def test_only_its_own_pods_wait_for_a_slow_one_the_most_important_first(
 
 
 @scene(run, file(extender("filter", **MANAGES)))
-async def test_room_that_is_taken_while_it_thinks_is_not_given_twice(
+async def test_capacity_taken_during_an_extender_call_is_not_assigned_twice(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", node("a"))
@@ -155,7 +155,9 @@ async def test_room_that_is_taken_while_it_thinks_is_not_given_twice(
 
 
 @scene(run, file(extender("filter")))
-async def test_what_happens_while_it_thinks_is_not_lost(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_cluster_events_during_an_extender_call_are_not_lost(
+    api: FakeApi, _scheduler: Scheduler, _host: Host
+) -> None:
     api.put("nodes", node("a"))
     serve(api, lambda question: {"NodeNames": question["NodeNames"][1:]}, takes_s=2)
     api.put("pods", pod("p"))
@@ -171,7 +173,9 @@ async def test_what_happens_while_it_thinks_is_not_lost(api: FakeApi, _scheduler
 
 
 @scene(run, file(extender("bind", **MANAGES)), parallel_binds=1)
-async def test_it_binds_its_own_pods_and_holds_no_others_up(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_bind_extender_binds_its_own_pods_without_blocking_others(
+    api: FakeApi, _scheduler: Scheduler, _host: Host
+) -> None:
     api.put("nodes", node("a"))
     asked = serve(api, lambda _: {"Error": "not yet"}, takes_s=2)
     api.put("pods", pod("gpu", extra=ONE_GPU))
@@ -197,7 +201,7 @@ async def test_it_binds_its_own_pods_and_holds_no_others_up(api: FakeApi, _sched
     ],
 )
 @scene(run, file(extender("preempt")))
-async def test_it_has_the_last_word_on_victims(
+async def test_preempt_extender_has_the_final_say_on_victims(
     api: FakeApi, _scheduler: Scheduler, _host: Host, *, victims: JsonObject, deleted: list[str], message: str
 ) -> None:
     for priority, name in enumerate("ab"):
@@ -211,7 +215,9 @@ async def test_it_has_the_last_word_on_victims(
 
 
 @scene(run, file(extender("filter", host="cards.kube-system.svc")))
-async def test_a_services_name_leads_to_its_endpoint(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_extender_url_with_a_service_name_resolves_to_its_endpoint(
+    api: FakeApi, _scheduler: Scheduler, _host: Host
+) -> None:
     nodes(api)
     api.put("pods", pod("p"))
     await asyncio.sleep(0.5)

@@ -48,7 +48,7 @@ def at(name: str, cpu: str, priority: int = 0, **spec: Any) -> JsonObject:
     return pod(name, cpu, priority=priority, **spec)
 
 
-def test_the_fewest_and_least_important_go() -> None:
+def test_fewest_and_lowest_priority_victims_are_chosen() -> None:
     one = [node("n", cpu="4")]
     placed = [(at("low", "1", 1), "n"), (at("lower", "1", 0), "n"), (at("same", "2", 10), "n")]
     assert names(found(at("p", "1", 10), one, placed)[0]) == ("n", ["lower"])
@@ -59,7 +59,7 @@ def test_the_fewest_and_least_important_go() -> None:
     )
 
 
-def test_the_node_with_the_least_loss_is_taken() -> None:
+def test_node_with_the_least_costly_victims_is_chosen() -> None:
     two = [node("a", cpu="1"), node("b", cpu="1")]
     assert names(found(at("p", "1", 10), two, [(at("x", "1", 5), "a"), (at("y", "1", 3), "b")])[0]) == ("b", ["y"])
     many = [(at("x", "500m", 3), "a"), (at("z", "500m", 3), "a"), (at("y", "1", 3), "b")]
@@ -98,7 +98,7 @@ def test_no_victims_where_it_would_not_help() -> None:
     )
 
 
-def test_anti_affinity_and_ports_can_be_made_room_for() -> None:
+def test_preemption_resolves_anti_affinity_and_host_port_conflicts() -> None:
     shun = {
         "podAntiAffinity": {
             "requiredDuringSchedulingIgnoredDuringExecution": [
@@ -116,7 +116,7 @@ def test_anti_affinity_and_ports_can_be_made_room_for() -> None:
     assert names(found(at("p", "1", 10, ports=claim), one, [(at("q", "1", ports=claim), "n")])[0]) == ("n", ["q"])
 
 
-def test_never_means_never_and_patience_with_those_who_are_leaving() -> None:
+def test_no_preemption_with_policy_never_or_while_victims_terminate() -> None:
     snapshot = Snapshot()
     snapshot.put_node(node("n"))
     info = PodInfo.of(at("p", "1", 10))
@@ -132,7 +132,9 @@ def test_never_means_never_and_patience_with_those_who_are_leaving() -> None:
 
 
 @scene(run)
-async def test_room_is_made_and_kept_for_whom_it_was_made(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_preempted_capacity_is_reserved_for_the_preemptor(
+    api: FakeApi, _scheduler: Scheduler, _host: Host
+) -> None:
     api.graceful = True
     api.put("nodes", node("only", cpu="1"))
     api.put("pods", at("low", "1"))

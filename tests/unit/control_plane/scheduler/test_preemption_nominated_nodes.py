@@ -29,9 +29,7 @@ def nominated(wanted: JsonObject, name: str) -> JsonObject:
 
 
 @scene(run)
-async def test_a_pod_prefers_the_node_where_room_was_made_for_it(
-    api: FakeApi, _scheduler: Scheduler, _host: Host
-) -> None:
+async def test_pod_prefers_its_nominated_node(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("nodes", node("full", cpu="2"))
     api.put("nodes", node("empty", cpu="16"))
     api.put("pods", pod("other", "1", nodeName="full"))
@@ -42,7 +40,7 @@ async def test_a_pod_prefers_the_node_where_room_was_made_for_it(
 
 
 @scene(run)
-async def test_nobody_is_placed_beside_a_pod_that_may_never_come(
+async def test_nominated_pod_does_not_satisfy_another_pods_affinity(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     """The nominated pod satisfies the other's affinity only once it is really there."""
@@ -63,7 +61,7 @@ async def test_nobody_is_placed_beside_a_pod_that_may_never_come(
 
 
 @scene(run)
-async def test_room_is_given_up_when_it_can_not_be_made_any_more(
+async def test_nomination_is_cleared_when_preemption_can_no_longer_help(
     api: FakeApi, scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", node("n", cpu="2"))
@@ -76,7 +74,7 @@ async def test_room_is_given_up_when_it_can_not_be_made_any_more(
 
 
 @scene(run)
-async def test_a_more_important_pod_takes_the_room_over(api: FakeApi, scheduler: Scheduler, _host: Host) -> None:
+async def test_higher_priority_pod_takes_over_the_nomination(api: FakeApi, scheduler: Scheduler, _host: Host) -> None:
     api.graceful = True
     api.put("nodes", node("n", cpu="2"))
     api.put("pods", pod("low", "2", nodeName="n"))
@@ -94,7 +92,9 @@ async def test_a_more_important_pod_takes_the_room_over(api: FakeApi, scheduler:
 
 
 @scene(run)
-async def test_the_end_of_a_nominated_pod_frees_its_room(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_deleting_a_nominated_pod_frees_its_reserved_capacity(
+    api: FakeApi, _scheduler: Scheduler, _host: Host
+) -> None:
     api.graceful = True
     api.put("nodes", node("n", cpu="2"))
     api.put("pods", pod("low", "1", nodeName="n"))
@@ -110,7 +110,7 @@ async def test_the_end_of_a_nominated_pod_frees_its_room(api: FakeApi, _schedule
 
 
 @scene(run)
-async def test_a_refused_binding_is_told_and_the_pod_comes_again_as_it_is(
+async def test_rejected_binding_is_reported_and_the_pod_is_retried(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", node("a", labels={"disk": "ssd"}))
@@ -151,23 +151,23 @@ def started(wanted: JsonObject, when: str) -> JsonObject:
     return {**wanted, "status": {"startTime": when}}
 
 
-def test_the_earliest_start_of_the_important_victims_decides() -> None:
+def test_node_whose_top_victims_started_latest_is_chosen() -> None:
     old = [started(pod(f"a{n}", "500m", priority=3), f"2026-01-0{n}T00:00:00Z") for n in (1, 9)]
     young = [started(pod(f"b{n}", "500m", priority=3), f"2026-01-0{n}T00:00:00Z") for n in (2, 3)]
     assert victims([(each, "a") for each in old] + [(each, "b") for each in young]) == ["b2", "b3"]
 
 
-def test_a_pod_that_has_not_started_is_the_youngest() -> None:
+def test_unstarted_pod_counts_as_the_youngest_victim() -> None:
     first = started(pod("x", "1", priority=3), "2026-01-01T00:00:00Z")
     assert victims([(first, "a"), (pod("y", "1", priority=3), "b")]) == ["y"]
 
 
-def test_fewer_victims_count_also_below_zero() -> None:
+def test_fewer_victims_are_preferred_with_negative_priorities_too() -> None:
     many = [(pod(f"m{n}", "500m", priority=-5), "a") for n in (1, 2)]
     assert victims([*many, (pod("y", "1", priority=-5), "b")]) == ["y"]
 
 
-def test_a_pod_that_is_being_evicted_is_not_charged_twice() -> None:
+def test_already_disrupted_pod_does_not_count_against_its_pdb_again() -> None:
     budget = {
         "metadata": {"name": "b", "namespace": "default"},
         "spec": {"selector": {"matchLabels": {"app": "db"}}},
@@ -177,7 +177,7 @@ def test_a_pod_that_is_being_evicted_is_not_charged_twice() -> None:
     assert victims([(db, "a"), (pod("web", "1", priority=5), "b")], **budget) == ["db"]
 
 
-def test_only_a_victim_of_preemption_is_waited_for() -> None:
+def test_preemptor_waits_only_for_pods_terminating_by_preemption() -> None:
     snapshot = Snapshot()
     snapshot.put_node(node("n"))
     leaving = pod("x")

@@ -28,7 +28,7 @@ def owner(name: str) -> JsonObject:
 
 
 @scene(run)
-async def test_pods_of_a_replica_set_lie_on_different_nodes(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_replicaset_pods_are_spread_across_nodes(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("replicasets", replica_set("web"))
     for number in range(3):
         api.put("nodes", node(f"node-{number}"))
@@ -51,7 +51,7 @@ async def test_pods_of_a_replica_set_lie_on_different_nodes(api: FakeApi, _sched
     ],
 )
 @scene(run)
-async def test_pods_of_one_owner_lie_apart_though_one_node_has_more_room(
+async def test_pods_of_one_owner_are_spread_even_if_one_node_has_more_capacity(
     api: FakeApi, _scheduler: Scheduler, _host: Host, *, kind: str, selector: JsonObject, nodes: int
 ) -> None:
     made = {**replica_set("web"), "kind": kind, "spec": {"selector": selector}}
@@ -66,7 +66,7 @@ async def test_pods_of_one_owner_lie_apart_though_one_node_has_more_room(
 
 
 @scene(run)
-async def test_a_pod_that_does_not_fit_says_why_and_goes_when_it_does(
+async def test_unschedulable_pod_reports_why_and_is_bound_once_it_fits(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", node("small", cpu="1"))
@@ -91,14 +91,16 @@ async def test_a_pod_that_does_not_fit_says_why_and_goes_when_it_does(
 
 
 @scene(run)
-async def test_without_nodes(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_pod_gets_failed_scheduling_when_there_are_no_nodes(
+    api: FakeApi, _scheduler: Scheduler, _host: Host
+) -> None:
     api.put("pods", pod("a"))
     await asyncio.sleep(1)
     assert api.event_texts("FailedScheduling") == ["no nodes available to schedule pods"]
 
 
 @scene(run)
-async def test_room_that_others_leave_is_used(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_capacity_freed_by_other_pods_is_used(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("nodes", node("only", cpu="1"))
     api.put("pods", pod("first", "800m"))
     await asyncio.sleep(0.5)
@@ -125,7 +127,7 @@ async def test_a_burst_never_overfills_a_node(api: FakeApi, scheduler: Scheduler
 
 
 @scene(run)
-async def test_a_failed_binding_is_tried_again_and_its_room_given_back(
+async def test_failed_binding_is_retried_and_its_reservation_released(
     api: FakeApi, scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", node("only", cpu="1"))
@@ -153,7 +155,7 @@ async def test_a_pod_that_is_gone_is_not_tried_again(api: FakeApi, scheduler: Sc
 
 
 @scene(run)
-async def test_a_pod_that_is_replaced_while_it_is_under_way_leaves_nothing_behind(
+async def test_pod_recreated_during_binding_leaves_no_stale_state(
     api: FakeApi, scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", node("only", cpu="1"))
@@ -170,7 +172,7 @@ async def test_a_pod_that_is_replaced_while_it_is_under_way_leaves_nothing_behin
 
 
 @scene(run)
-async def test_priority_goes_first(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_higher_priority_pod_is_scheduled_first(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("pods", pod("low", "600m"))
     api.put("pods", pod("high", "600m", priority=1000))
     await asyncio.sleep(20)
@@ -208,7 +210,7 @@ async def test_uncordoning_lets_pods_in(api: FakeApi, _scheduler: Scheduler, _ho
 
 
 @scene(run)
-async def test_a_pod_changed_from_outside_is_confirmed_where_it_is(
+async def test_pods_bound_externally_are_accounted_on_their_nodes(
     api: FakeApi, scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", node("n1", cpu="1"))

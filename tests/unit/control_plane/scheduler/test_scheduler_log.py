@@ -22,18 +22,24 @@ async def said(api: FakeApi, caplog: pytest.LogCaptureFixture, level: int, cpu: 
 
 
 @scene(run)
-async def test_a_decision(api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture) -> None:
+async def test_binding_is_logged_in_one_line(
+    api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture
+) -> None:
     assert await said(api, caplog, logging.INFO, "1") == ["bound pod=default/web node=n25 evaluated=30 feasible=10"]
 
 
 @scene(run)
-async def test_no_node(api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture) -> None:
+async def test_unschedulable_pod_is_logged_with_the_reason(
+    api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture
+) -> None:
     (line,) = await said(api, caplog, logging.INFO, "100")
     assert line.startswith('does not fit pod=default/web evaluated=30 why="0/30 nodes are available: 30 Insufficient')
 
 
 @scene(run)
-async def test_reasons(api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture) -> None:
+async def test_debug_log_shows_filter_results_and_scores(
+    api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture
+) -> None:
     ruled_out, *scored, _bound = await said(api, caplog, logging.DEBUG, "1")
     assert ruled_out == "ruled out pod=default/web filter=NodeResourcesFit count=20 nodes=n0,n1,n2,n3,n4"
     pairs = [dict(word.split("=") for word in line.split()[2:]) for line in scored]

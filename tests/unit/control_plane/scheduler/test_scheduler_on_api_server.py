@@ -32,7 +32,7 @@ def plain(obj: JsonObject) -> JsonObject:
 
 
 @scene(real_time)
-async def test_pods_are_bound_and_told_about(*, tmp_path: Path) -> None:
+async def test_pods_are_bound_with_conditions_and_events(*, tmp_path: Path) -> None:
     async with running(tmp_path) as api:
         await api.account()
         scheduler = await _started(api)
@@ -94,7 +94,7 @@ async def _started(api: Api) -> asyncio.Task[None]:
 
 
 @scene(real_time)
-async def test_room_is_made_on_a_real_api(*, tmp_path: Path) -> None:
+async def test_preemption_works_against_a_real_api_server(*, tmp_path: Path) -> None:
     async with running(tmp_path) as api:
         await api.account()
         classes = api.client().resource("scheduling.k8s.io", "v1", "priorityclasses")

@@ -163,7 +163,7 @@ CASES: dict[str, tuple[JsonObject, list[JsonObject], dict[str, Any], tuple[str, 
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_where_a_pod_goes_by_default_and_by_a_profile(case: str) -> None:
+def test_profile_changes_placement_from_the_default(case: str) -> None:
     profile, there, spec, expected = CASES[case]
     file = "profiles: " + json.dumps([{"schedulerName": "default-scheduler"}, {"schedulerName": "other", **profile}])
     found = []
@@ -182,7 +182,7 @@ def test_where_a_pod_goes_by_default_and_by_a_profile(case: str) -> None:
 
 
 @scene(run, "profiles: [{schedulerName: one}, {schedulerName: two}]")
-async def test_profiles_share_the_nodes_and_speak_in_their_own_names(
+async def test_profiles_share_nodes_and_emit_events_under_their_own_names(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", SMALL)
@@ -197,7 +197,7 @@ async def test_profiles_share_the_nodes_and_speak_in_their_own_names(
 
 
 @scene(run, "percentageOfNodesToScore: 50\nprofiles: " + json.dumps([strategy("MostAllocated")]))
-async def test_a_sample_of_many_nodes_is_ranked(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_only_a_sample_of_many_nodes_is_scored(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     for number in range(240):
         api.put("nodes", node(f"n{number}"))
     for number in range(12):
@@ -207,7 +207,9 @@ async def test_a_sample_of_many_nodes_is_ranked(api: FakeApi, _scheduler: Schedu
 
 
 @scene(run, "profiles: " + json.dumps([arguments("VolumeBinding", bindTimeoutSeconds=7)]))
-async def test_volumes_get_the_time_that_the_profile_gives(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_volume_binding_timeout_comes_from_the_profile(
+    api: FakeApi, _scheduler: Scheduler, _host: Host
+) -> None:
     api.put("nodes", SMALL)
     api.put("storageclasses", storage_class("local", provisioner="example.com/slow"))
     api.put("persistentvolumeclaims", claim("data"))
@@ -217,7 +219,7 @@ async def test_volumes_get_the_time_that_the_profile_gives(api: FakeApi, _schedu
 
 
 @scene(run, "profiles: " + json.dumps([off("filter", "*")]))
-async def test_without_filters_claims_must_still_be_there(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_pvcs_must_exist_even_with_filters_disabled(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("nodes", SMALL)
     api.put("pods", using("p", "data"))
     await asyncio.sleep(2)

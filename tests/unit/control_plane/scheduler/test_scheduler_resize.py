@@ -36,16 +36,14 @@ def test_requests_while_resizing(asked: str, allocated: str, actual: str, reason
     assert resources.spec_requests(made)["cpu"] == resources.amount("cpu", asked)
 
 
-def test_a_container_whose_node_says_nothing_counts_by_its_specification() -> None:
+def test_container_without_status_resources_counts_by_its_spec() -> None:
     made = {**pod("p", "1"), "status": {"containerStatuses": [{"name": "c", "state": {"waiting": {}}}]}}
     assert resources.pod_requests(made) == {"cpu": 1000}
     assert resources.allocated_resources(made) == {}
 
 
 @scene(run)
-async def test_room_is_held_until_the_resize_is_done_and_then_taken_by_who_waits(
-    api: FakeApi, _scheduler: Scheduler, _host: Host
-) -> None:
+async def test_capacity_is_held_until_a_downsize_completes(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("nodes", node("n", cpu="4"))
     api.put("pods", resizing("1", "3", "3"))
     api.put("pods", pod("waits", "2"))

@@ -108,7 +108,9 @@ CASES: dict[str, tuple[list[JsonObject], dict[str, Any], Callable[[FakeApi], obj
 
 @pytest.mark.parametrize("case", CASES)
 @scene(run)
-async def test_a_pod_is_woken_when(api: FakeApi, _scheduler: Scheduler, _host: Host, *, case: str) -> None:
+async def test_unschedulable_pod_is_requeued_by_a_relevant_cluster_event(
+    api: FakeApi, _scheduler: Scheduler, _host: Host, *, case: str
+) -> None:
     there, spec, change = CASES[case]
     for obj in there:
         put(obj)(api)
@@ -135,7 +137,7 @@ async def test_a_new_volume_wakes_the_pod_that_it_suits(api: FakeApi, _scheduler
 
 @pytest.mark.parametrize("end", [gone("pods", "default/slow"), lambda api: api.put("pods", leaving(api.pod("slow")))])
 @scene(run)
-async def test_a_pod_that_is_deleted_while_it_is_being_bound_gives_its_room_back(
+async def test_pod_deleted_during_binding_releases_its_reservation(
     api: FakeApi, _scheduler: Scheduler, _host: Host, *, end: Callable[[FakeApi], object]
 ) -> None:
     api.put("nodes", A)
@@ -151,7 +153,7 @@ async def test_a_pod_that_is_deleted_while_it_is_being_bound_gives_its_room_back
 
 
 @scene(run)
-async def test_after_an_error_a_pod_that_once_did_not_fit_comes_again_unasked(
+async def test_pod_is_retried_after_an_error_without_a_cluster_event(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", CORDONED)
@@ -164,7 +166,7 @@ async def test_after_an_error_a_pod_that_once_did_not_fit_comes_again_unasked(
 
 
 @scene(run, pod_max_backoff_s=0.0)
-async def test_without_a_longest_pause_there_is_none(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
+async def test_zero_max_backoff_disables_backoff(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("pods", pod("p"))
     await asyncio.sleep(0.01)
     api.put("nodes", A)
@@ -182,7 +184,7 @@ async def full(api: FakeApi, *names: str) -> None:
 
 
 @scene(run)
-async def test_a_pod_is_not_tried_while_its_victims_are_being_told(
+async def test_preemptor_is_not_retried_while_its_victims_are_being_deleted(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     await full(api, "a", "b")
@@ -198,7 +200,7 @@ async def test_a_pod_is_not_tried_while_its_victims_are_being_told(
 
 
 @scene(run)
-async def test_room_that_comes_while_victims_are_told_is_taken(
+async def test_capacity_appearing_during_victim_deletion_is_used(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     await full(api, "a")
@@ -212,7 +214,7 @@ async def test_room_that_comes_while_victims_are_told_is_taken(
 
 @pytest.mark.parametrize("change", [gone("nodes", "a"), put(node("a", taints=TAINT))])
 @scene(run)
-async def test_nobody_waits_for_victims_on_a_node_that_is_lost_to_it(
+async def test_preemptor_does_not_wait_for_victims_on_a_node_it_can_no_longer_use(
     api: FakeApi, _scheduler: Scheduler, _host: Host, *, change: Callable[[FakeApi], object]
 ) -> None:
     await full(api, "a", "b")
@@ -225,9 +227,7 @@ async def test_nobody_waits_for_victims_on_a_node_that_is_lost_to_it(
 
 
 @scene(run)
-async def test_nobody_is_sent_away_for_a_pod_whose_claim_is_missing(
-    api: FakeApi, _scheduler: Scheduler, _host: Host
-) -> None:
+async def test_pod_with_a_missing_pvc_preempts_nothing(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     await full(api, "a")
     api.put("pods", using("p", "data", cpu="4", priority=9))
     await asyncio.sleep(30)

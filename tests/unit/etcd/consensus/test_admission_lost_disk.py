@@ -68,7 +68,7 @@ async def only_a_laggard_is_left(seed: int) -> tuple[Cluster, Client]:
 
 @pytest.mark.parametrize("seed", range(3))
 @scene(simulated)
-async def test_what_a_lost_disk_had_acknowledged_survives(*, seed: int) -> None:
+async def test_acknowledged_writes_survive_a_member_losing_its_disk(*, seed: int) -> None:
     cluster, client = await only_a_laggard_is_left(seed)
     reason = await refused(cluster, "m2")
     assert "m3 knows m2 by another data folder than /m2" in reason and "argosy store replace m2" in reason
@@ -80,7 +80,7 @@ async def test_what_a_lost_disk_had_acknowledged_survives(*, seed: int) -> None:
 
 
 @scene(simulated)
-async def test_without_the_guard_the_writes_are_gone(*, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_without_the_lost_disk_guard_acknowledged_writes_are_lost(*, monkeypatch: pytest.MonkeyPatch) -> None:
     def everybody(self: admission.Admission, peer: str, said: object) -> None:
         self._standings[peer] = admission.Standing.ADMITTED
         self._welcome(peer)
@@ -95,7 +95,7 @@ async def test_without_the_guard_the_writes_are_gone(*, monkeypatch: pytest.Monk
 
 
 @scene(simulated)
-async def test_a_folder_put_back_is_welcome() -> None:
+async def test_member_rejoins_once_its_data_directory_is_restored() -> None:
     cluster, client = await settled()
     await write(client)
     await cluster.kill("m2")
@@ -111,7 +111,7 @@ async def test_a_folder_put_back_is_welcome() -> None:
 
 
 @scene(simulated)
-async def test_two_that_lost_their_disks_do_not_outvote_the_third() -> None:
+async def test_two_members_with_lost_disks_do_not_outvote_the_third() -> None:
     cluster, client = await settled()
     await write(client)
     await cluster.kill(*NAMES)
@@ -131,7 +131,7 @@ def keeps_data(cluster: Cluster, name: str) -> bool:
 
 
 @scene(simulated)
-async def test_two_that_began_anew_end_when_the_third_is_back_with_its_data() -> None:
+async def test_two_rebootstrapped_members_exit_when_the_third_returns_with_data() -> None:
     """Nobody could tell them: the limit that argosy.etcd.consensus.admission names."""
     cluster, client = await settled()
     await write(client)
@@ -171,7 +171,7 @@ async def test_a_member_that_starts_for_the_first_time_much_later_joins(*, late:
 
 
 @scene(simulated)
-async def test_a_new_member_is_let_in_only_where_all_who_may_outlive_it_learn_of_it(
+async def test_new_member_is_admitted_only_once_enough_peers_record_its_identity(
     *, caplog: pytest.LogCaptureFixture
 ) -> None:
     cluster = Cluster(1)
@@ -203,7 +203,7 @@ async def test_a_new_member_is_let_in_only_where_all_who_may_outlive_it_learn_of
 
 @pytest.mark.parametrize("seed", range(12))
 @scene(simulated)
-async def test_first_starts_that_are_broken_off_go_on(*, seed: int) -> None:
+async def test_bootstrap_completes_despite_repeated_crashes(*, seed: int) -> None:
     """Members are killed again and again within their first half second, now one, now all of them."""
     cluster = Cluster(seed)
     for name in NAMES:
@@ -228,7 +228,7 @@ def of_before(cluster: Cluster, *names: str) -> None:
 
 
 @scene(simulated)
-async def test_folders_of_a_release_without_identities_open_and_keep_empty_ones_out() -> None:
+async def test_data_directories_without_identities_open_and_empty_ones_are_rejected() -> None:
     cluster, client = await settled()
     await write(client)
     await cluster.kill(*NAMES)

@@ -130,7 +130,7 @@ async def forgetful(begin: Begin, harm: Harm) -> tuple[Changing, Operator]:
 @pytest.mark.parametrize("harm", HARMS, ids=lambda harm: harm.__name__)
 @pytest.mark.parametrize("begin", [founded, changed], ids=lambda begin: begin.__name__)
 @scene(virtual_time)
-async def test_what_was_acknowledged_survives(*, begin: Begin, harm: Harm) -> None:
+async def test_acknowledged_writes_survive_a_stale_or_foreign_data_directory(*, begin: Begin, harm: Harm) -> None:
     cluster, operator = await forgetful(begin, harm)
     assert await known(operator) is None, "two that do not know of the writes are no majority"
     cluster.boot("m2")
@@ -151,7 +151,9 @@ def everybody(self: Admission, peer: str, said: object) -> None:
 
 @pytest.mark.parametrize("begin", [founded, changed], ids=lambda begin: begin.__name__)
 @scene(virtual_time)
-async def test_without_marks_an_older_copy_loses_writes(*, begin: Begin, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_without_the_marks_check_a_stale_data_directory_loses_writes(
+    *, begin: Begin, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(admission, "has_made", lambda own, shown: True)
     cluster, operator = await forgetful(begin, an_older_copy)
     assert await known(operator) == []
@@ -160,7 +162,9 @@ async def test_without_marks_an_older_copy_loses_writes(*, begin: Begin, monkeyp
 
 @pytest.mark.parametrize("harm", [another_s_folder, a_twin_s_folder], ids=lambda harm: harm.__name__)
 @scene(virtual_time)
-async def test_where_folders_are_nobody_s_others_lose_writes(*, harm: Harm, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_without_the_owner_check_a_foreign_data_directory_loses_writes(
+    *, harm: Harm, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(Config, "owner_id", lambda self: 1)
     monkeypatch.setattr(Admission, "_hear", everybody)
     cluster, operator = await forgetful(founded, harm)
@@ -180,7 +184,7 @@ async def with_other_flags(begin: Begin) -> tuple[Changing, Operator]:
 
 @pytest.mark.parametrize("begin", [founded, changed], ids=lambda begin: begin.__name__)
 @scene(virtual_time)
-async def test_changed_flags_make_no_store_of_one_member(*, begin: Begin) -> None:
+async def test_changed_flags_do_not_create_a_single_member_cluster(*, begin: Begin) -> None:
     cluster, operator = await with_other_flags(begin)
     assert await known(operator) is None
     with contextlib.suppress(WalCorrupt):
@@ -188,7 +192,7 @@ async def test_changed_flags_make_no_store_of_one_member(*, begin: Begin) -> Non
 
 
 @scene(virtual_time)
-async def test_a_log_that_is_nobody_s_follows_any_flags(*, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_without_the_wal_owner_check_changed_flags_lose_writes(*, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Config, "owner_id", lambda self: 1)
     cluster, operator = await with_other_flags(founded)
     assert await known(operator) == []
@@ -196,7 +200,7 @@ async def test_a_log_that_is_nobody_s_follows_any_flags(*, monkeypatch: pytest.M
 
 
 @scene(virtual_time)
-async def test_a_folder_of_another_store_ends_only_its_own_member() -> None:
+async def test_data_directory_of_another_cluster_stops_only_its_own_member() -> None:
     """It contradicts the two others, and each of them only it."""
     cluster, operator = await founded()
     await cluster.kill("m3")
@@ -211,7 +215,7 @@ async def test_a_folder_of_another_store_ends_only_its_own_member() -> None:
 
 
 @scene(virtual_time)
-async def test_a_folder_is_not_taken_for_whose_name_it_is_started_with() -> None:
+async def test_data_directory_of_another_member_is_rejected() -> None:
     """Also where the members changed, and it is the folder that says who they are."""
     cluster, _ = await changed()
     await cluster.kill("m3")

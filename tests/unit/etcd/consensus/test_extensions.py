@@ -40,7 +40,7 @@ async def head(cluster: Cluster, name: str) -> FirstHead:
 
 
 @scene(virtual_time)
-async def test_users_are_kept_by_every_member_and_older_releases_refuse_the_store() -> None:
+async def test_users_replicate_to_every_member_and_raise_the_storage_format() -> None:
     cluster, _ = await settled()
     for member in cluster.members.values():
         member.raft.compact()
@@ -65,7 +65,7 @@ async def test_users_are_kept_by_every_member_and_older_releases_refuse_the_stor
 
 @pytest.mark.parametrize("is_older", [False, True])
 @scene(virtual_time)
-async def test_the_first_one_needs_every_member(*, is_older: bool) -> None:
+async def test_first_extended_command_requires_every_member_to_be_running(*, is_older: bool) -> None:
     cluster, _ = await settled()
     first, last = cluster.members["m1"], cluster.members["m3"]
     if is_older:
@@ -90,7 +90,7 @@ async def test_the_first_one_needs_every_member(*, is_older: bool) -> None:
 
 
 @scene(virtual_time)
-async def test_a_command_of_a_newer_release_ends_the_member() -> None:
+async def test_unknown_command_from_a_newer_release_stops_the_member() -> None:
     cluster, _ = await settled()
     with pytest.raises(StoreError):
         await cluster.members["m1"].propose(99, b"")  # type: ignore[arg-type]

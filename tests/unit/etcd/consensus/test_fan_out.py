@@ -29,7 +29,7 @@ def syncs(cluster: Cluster) -> int:
 
 @pytest.mark.parametrize("member", range(3))
 @scene(virtual_time)
-async def test_a_write_waits_for_two_disks_and_reaches_the_third(*, member: int) -> None:
+async def test_write_commits_after_two_fsyncs_and_still_reaches_the_third_member(*, member: int) -> None:
     cluster, client = await quiet(is_quick=True)
     before = syncs(cluster)
     await put(client, member, b"k")
@@ -43,7 +43,7 @@ async def test_a_write_waits_for_two_disks_and_reaches_the_third(*, member: int)
 
 
 @scene(virtual_time)
-async def test_writes_wait_once_for_a_member_that_falls_silent() -> None:
+async def test_unresponsive_follower_delays_only_the_first_write() -> None:
     loop = asyncio.get_running_loop()
     cluster, client = await quiet(is_quick=True)
     leader = cluster.leader()
@@ -61,7 +61,7 @@ async def test_writes_wait_once_for_a_member_that_falls_silent() -> None:
 
 
 @scene(virtual_time)
-async def test_where_commits_take_long_all_are_asked_at_once() -> None:
+async def test_leader_replicates_to_all_followers_at_once_when_commits_are_slow() -> None:
     cluster, client = await quiet(is_quick=False)
     leader = cluster.leader()
     said = cluster.overhear()

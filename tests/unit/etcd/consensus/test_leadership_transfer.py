@@ -39,7 +39,7 @@ async def write(cluster: Cluster, member: str, key: bytes, answered: list[bytes]
 @pytest.mark.seeds
 @pytest.mark.parametrize("seed", range(100 if SOAKING else 2))
 @scene(virtual_time)
-async def test_leadership_moves_at_once_while_everybody_writes(*, seed: int) -> None:
+async def test_leadership_transfer_is_fast_under_concurrent_writes(*, seed: int) -> None:
     cluster, old, new = await three(seed)
     loop = asyncio.get_running_loop()
     answers: list[list[bytes]] = [[] for _ in range(12)]
@@ -64,7 +64,7 @@ async def test_leadership_moves_at_once_while_everybody_writes(*, seed: int) -> 
 
 
 @scene(virtual_time)
-async def test_a_leader_whose_target_does_not_take_over_takes_commands_again() -> None:
+async def test_leader_accepts_proposals_again_after_a_failed_transfer() -> None:
     cluster, old, new = await three(1)
     loop = asyncio.get_running_loop()
     member = cluster.members[old]

@@ -10,7 +10,7 @@ from tests.unit.etcd.sim_cluster import NAMES, Client, get, put, settled
 
 
 @scene(virtual_time)
-async def test_leases_survive_their_leader_and_run_out() -> None:
+async def test_leases_survive_a_leader_change_and_then_expire() -> None:
     cluster, client = await settled()
     request = pb.LeaseGrantRequest(TTL=5).SerializeToString()
     data = await client.channels[0].unary("/etcdserverpb.Lease/LeaseGrant", request, timeout_s=20)
@@ -52,7 +52,7 @@ async def test_a_lease_that_is_being_revoked_is_not_kept_alive() -> None:
 
 
 @scene(virtual_time)
-async def test_a_former_leader_revokes_nothing_through_the_next() -> None:
+async def test_former_leader_does_not_revoke_leases_through_the_new_leader() -> None:
     cluster, client = await settled()
     lease = await grant(client, 2)
     former = cluster.leader()
@@ -69,7 +69,7 @@ async def test_a_former_leader_revokes_nothing_through_the_next() -> None:
 
 
 @scene(virtual_time)
-async def test_revocation_and_compaction_are_as_they_were_after_a_power_cut() -> None:
+async def test_lease_revocation_and_compaction_survive_a_power_cut() -> None:
     cluster, client = await settled()
     lease = await grant(client, 100)
     await put(client, 0, b"k", lease=lease)

@@ -5,7 +5,7 @@ from argosy.etcd.consensus.peer_requests import PeerRequests
 from tests.clock import HandClock
 
 
-def test_an_answer_to_a_member_before_its_restart_is_none_to_it_afterwards() -> None:
+def test_response_to_a_request_from_before_a_restart_is_ignored() -> None:
     clock, sent = HandClock(), []
 
     def start_and_ask() -> PeerRequests:

@@ -127,7 +127,7 @@ async def test_another_cluster_is_refused(ends: Ends, *, caplog: pytest.LogCaptu
 
 
 @scene("on_two_ends")
-async def test_who_knows_none_of_todays_members_is_told_what_to_do_once(
+async def test_repeated_dials_from_an_unknown_member_are_logged_once(
     ends: Ends, *, caplog: pytest.LogCaptureFixture
 ) -> None:
     """All others were replaced while it was away: they dial again and again, and might be strangers."""
@@ -158,7 +158,7 @@ async def test_the_certificate_must_carry_the_members_name(ends: Ends, *, caplog
 
 
 @scene("on_two_ends")
-async def test_a_strange_authority_is_refused(ends: Ends, *, caplog: pytest.LogCaptureFixture) -> None:
+async def test_peer_certificate_from_another_ca_is_rejected(ends: Ends, *, caplog: pytest.LogCaptureFixture) -> None:
     await ends.member("m1", ends.tls("m1"))
     caplog.set_level("INFO")
     await ends.member("m2", ends.tls("m2", Authority.create("other", real_host())))
@@ -167,7 +167,7 @@ async def test_a_strange_authority_is_refused(ends: Ends, *, caplog: pytest.LogC
 
 @pytest.mark.parametrize("stranger", ["m1", "m2"])
 @scene("on_two_ends")
-async def test_a_strangers_certificate_is_told_on_both_sides(
+async def test_untrusted_peer_certificate_is_logged_on_both_sides(
     ends: Ends, *, tmp_path: Path, caplog: pytest.LogCaptureFixture, stranger: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It trusts the right authority, but its own certificate is another's."""
@@ -224,14 +224,14 @@ async def test_bad_input_ends_only_its_connection(ends: Ends, *, bad: bytes) -> 
     await ends.up["m2"].wait()
 
 
-def test_bad_tls_files_are_told(tmp_path: Path) -> None:
+def test_invalid_tls_files_raise_an_error(tmp_path: Path) -> None:
     (tmp_path / "x").write_text("no certificate")
     with pytest.raises((ssl.SSLError, OSError)):
         TlsFiles(str(tmp_path / "x"), str(tmp_path / "x"), str(tmp_path / "x"))
 
 
 @scene("on_two_ends")
-async def test_it_stops_at_whatever_moment_of_a_refused_dial(ends: Ends) -> None:
+async def test_stop_does_not_hang_at_any_point_of_a_refused_dial(ends: Ends) -> None:
     for moment in range(400):
         member = await ends.member("m2", None)
         ends.peers.clear()
@@ -242,7 +242,7 @@ async def test_it_stops_at_whatever_moment_of_a_refused_dial(ends: Ends) -> None
 
 @pytest.mark.parametrize("secure", [False, True])
 @scene("on_two_ends")
-async def test_who_was_removed_is_told_when_it_comes(
+async def test_removed_member_is_notified_when_it_connects(
     ends: Ends, *, secure: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(peers, "PATIENCE_S", 0.1)
@@ -260,7 +260,7 @@ async def test_who_was_removed_is_told_when_it_comes(
 
 @pytest.mark.parametrize("named", ["m3", ""])
 @scene("on_two_ends")
-async def test_a_new_member_asks_by_its_own_certificate(ends: Ends, *, named: str) -> None:
+async def test_joining_member_authenticates_with_its_own_certificate(ends: Ends, *, named: str) -> None:
     ends.addresses["m3"] = f"127.0.0.1:{free_port()}"
     first = await ends.member("m1", ends.tls("m1"))
     first.on_find = lambda question: messages.Found("", 1, 2, question.name)

@@ -20,7 +20,7 @@ def holds(next_index: int, term: int = TERM) -> NextNodeIdx:
     return NextNodeIdx(term, next_index, False, True)
 
 
-def test_only_members_are_counted_and_only_for_this_term() -> None:
+def test_acks_count_only_from_members_and_for_the_current_term() -> None:
     leader = Side(leads=True)
     leader.hear(holds(5, term=TERM - 1))  # of a log that was cut off since
     leader.hear(holds(5), STRANGER)  # removed meanwhile
@@ -29,7 +29,7 @@ def test_only_members_are_counted_and_only_for_this_term() -> None:
     assert leader.counted == [4]
 
 
-def test_what_the_leader_has_not_on_disk_is_counted_later() -> None:
+def test_ack_counts_only_once_the_leader_has_synced_the_entry() -> None:
     leader = Side(leads=True)
     leader.wal.durable = 3
     leader.hear(holds(5))
@@ -39,7 +39,7 @@ def test_what_the_leader_has_not_on_disk_is_counted_later() -> None:
     assert leader.counted == [4]
 
 
-def test_what_a_lost_link_said_is_not_counted_later() -> None:
+def test_deferred_ack_is_dropped_when_its_connection_is_lost() -> None:
     leader = Side(leads=True)
     leader.wal.durable = 3
     leader.hear(holds(5))
@@ -49,7 +49,7 @@ def test_what_a_lost_link_said_is_not_counted_later() -> None:
     assert leader.counted == []
 
 
-def test_answers_do_not_outlive_their_link() -> None:
+def test_pending_follower_responses_are_dropped_with_their_connection() -> None:
     follower = Side(leads=False)
     follower.wal.durable = 3
     follower.answer(5)
@@ -63,13 +63,13 @@ def test_answers_do_not_outlive_their_link() -> None:
     assert follower.sent == [holds(5)] * 2, "on a new link it is said again"
 
 
-def test_who_cannot_write_says_nothing() -> None:
+def test_follower_with_a_failed_wal_sends_no_ack() -> None:
     follower = Side(leads=False)
     follower.wal.failed = OSError()
     assert not follower.answer(5) and follower.sent == []
 
 
-def test_a_release_that_would_skip_a_change_of_members_gets_none() -> None:
+def test_membership_changes_are_not_sent_to_an_older_release() -> None:
     leader = Side(leads=True)
     leader.guard.set_older(OTHER.id, True)
 
@@ -83,7 +83,7 @@ def test_a_release_that_would_skip_a_change_of_members_gets_none() -> None:
 
 
 @pytest.mark.parametrize("is_change", [True, False])
-def test_others_may_not_change_members_nor_write_while_leadership_moves(*, is_change: bool) -> None:
+def test_forwarded_membership_changes_and_writes_during_transfer_are_denied(*, is_change: bool) -> None:
     leader = Side(leads=True)
     leader.guard.refuses_until_s = 0.0 if is_change else 1.0
     leader.hear(ApplyCommand(CHANGE if is_change else b"\0put", 7))
@@ -93,7 +93,7 @@ def test_others_may_not_change_members_nor_write_while_leadership_moves(*, is_ch
     assert len(leader.taken) == 1
 
 
-def test_a_message_vouches_for_its_own_entries_only() -> None:
+def test_append_entries_commits_and_acks_only_up_to_its_own_entries() -> None:
     """What is behind them may be another leader's, and be cut off yet."""
     follower = Side(leads=False)
     follower.engine.receive = lambda _node, message: (follower.taken.append(message), follower.answer(5))
@@ -102,7 +102,7 @@ def test_a_message_vouches_for_its_own_entries_only() -> None:
     assert follower.sent == [holds(3)]
 
 
-def test_a_snapshot_that_comes_in_pieces_commits_nothing_yet() -> None:
+def test_partial_snapshot_does_not_advance_the_commit_index() -> None:
     follower = Side(leads=False)
     follower.hear(Install(TERM, 9, (b"piece", True, False)))
     assert follower.taken[0]["commit_index"] == 2
@@ -116,7 +116,7 @@ def test_a_snapshot_that_comes_in_pieces_commits_nothing_yet() -> None:
         AppendEntries(TERM, 4, [], 4, 2),
     ],
 )
-def test_signs_of_life_are_short_only_to_who_has_the_same_log(message: AppendEntries) -> None:
+def test_heartbeat_fast_path_requires_a_matching_log(message: AppendEntries) -> None:
     follower = Side(leads=False)
     follower.hear(message)
     assert follower.followed == [] and len(follower.taken) == 1
@@ -124,7 +124,7 @@ def test_signs_of_life_are_short_only_to_who_has_the_same_log(message: AppendEnt
     assert follower.followed == [4] and len(follower.taken) == 1
 
 
-def test_resent_entries_are_not_cut_off() -> None:
+def test_resent_entries_do_not_truncate_the_log() -> None:
     """A resent, shorter message must leave what follows alone; stock pysyncobj truncates."""
 
     async def body(strip: bool) -> int:

@@ -37,7 +37,7 @@ class Follower:
         self.guard.durable()
 
 
-def test_a_follower_with_nothing_new_is_mostly_silent() -> None:
+def test_follower_with_no_new_entries_rarely_repeats_its_ack() -> None:
     follower = Follower()
     follower.sync(7)
     follower.engine.leader_commit_index = 7
@@ -47,7 +47,7 @@ def test_a_follower_with_nothing_new_is_mostly_silent() -> None:
     assert follower.sent == [(8, True)] * 4
 
 
-def test_a_follower_repeats_what_may_wait_for_it() -> None:
+def test_follower_repeats_its_ack_for_uncommitted_entries() -> None:
     """The answer may have been lost with a connection, and the entry is not committed without it."""
     follower = Follower()
     follower.sync(7)
@@ -58,7 +58,7 @@ def test_a_follower_repeats_what_may_wait_for_it() -> None:
     assert follower.sent == [(8, True)] * 4
 
 
-def test_answers_that_waited_for_one_sync_are_one() -> None:
+def test_acks_waiting_for_the_same_fsync_are_coalesced() -> None:
     follower = Follower()
     for index in (2, 3, 5):
         follower.answer(index)
@@ -70,7 +70,7 @@ def test_answers_that_waited_for_one_sync_are_one() -> None:
 
 
 @pytest.mark.parametrize("refused_at", [0, 1, 2])
-def test_a_refusal_is_told_whatever_comes_with_it(refused_at: int) -> None:
+def test_rejection_is_not_lost_when_responses_are_coalesced(refused_at: int) -> None:
     follower = Follower()
     follower.answer(9)
     for number in range(3):

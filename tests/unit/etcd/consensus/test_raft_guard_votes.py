@@ -6,7 +6,7 @@ from argosy.etcd.consensus.messages import ResponseVote
 from tests.unit.etcd.guarded_side import STRANGER, TERM, Side
 
 
-def test_a_vote_is_refused_of_who_is_no_voter() -> None:
+def test_vote_from_a_non_voter_is_ignored() -> None:
     candidate = Side(leads=False)
     candidate.hear(ResponseVote(TERM), STRANGER)
     assert candidate.taken == []

@@ -15,7 +15,7 @@ from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, settled
 
 
 @scene(virtual_time)
-async def test_as_many_are_asked_as_needed_and_all_when_that_takes_long() -> None:
+async def test_read_index_pings_a_quorum_first_and_all_members_when_slow() -> None:
     asked: list[str] = []
     gone = {"b"}
 
@@ -46,7 +46,7 @@ async def test_as_many_are_asked_as_needed_and_all_when_that_takes_long() -> Non
 
 
 @scene(virtual_time)
-async def test_reads_go_on_at_once_without_either_follower() -> None:
+async def test_reads_are_not_delayed_by_the_loss_of_either_follower() -> None:
     loop = asyncio.get_running_loop()
     cluster = Cluster(1)
     for name in NAMES:
@@ -66,7 +66,7 @@ async def test_reads_go_on_at_once_without_either_follower() -> None:
 
 
 @scene(virtual_time)
-async def test_a_followers_reads_do_not_wait_for_what_else_it_asks_its_leader() -> None:
+async def test_follower_reads_are_not_delayed_by_other_requests_to_the_leader() -> None:
     """Its answer about a commit index was passed over when it had asked for a lease's time meanwhile."""
     loop = asyncio.get_running_loop()
     cluster = Cluster(1)
@@ -92,7 +92,7 @@ async def test_a_followers_reads_do_not_wait_for_what_else_it_asks_its_leader() 
 
 
 @scene(virtual_time)
-async def test_a_followers_read_takes_a_question_and_its_answer() -> None:
+async def test_follower_read_takes_one_round_trip_to_the_leader() -> None:
     cluster, client = await settled()
     follower = next(name for name in NAMES if name != cluster.leader())
     await asyncio.sleep(1)
@@ -119,7 +119,9 @@ async def test_a_followers_read_takes_a_question_and_its_answer() -> None:
         ({"what": "keep_alive"}, False),  # of lease 7
     ],
 )
-def test_when_a_question_is_proof_enough(otherwise: dict[str, object], is_proof: bool) -> None:
+def test_when_a_follower_read_index_request_alone_confirms_leadership(
+    otherwise: dict[str, object], is_proof: bool
+) -> None:
     usual = {"voters": "abc", "asked_in": 7, "what": QUESTION, "is_leader": True, "term_is_committed": True}
     leader: Any = SimpleNamespace(name="a", term=7, commit_index=42, answers={}, **usual | otherwise)
     sent: list[messages.Any] = []

@@ -54,7 +54,7 @@ async def test_etcd_s_strict_reconfiguration_check() -> None:
 
 
 @scene(virtual_time)
-async def test_the_last_voter_stays() -> None:
+async def test_last_voter_cannot_be_removed() -> None:
     cluster = Changing(1)
     await cluster.until_agreed(1)
     own = pb.MemberRemoveRequest(ID=cluster.members["m1"].machine.member_id).SerializeToString()
@@ -122,7 +122,7 @@ def identity(cluster: Changing, member: str) -> bytes:
 
 
 @scene(virtual_time)
-async def test_an_older_release_refuses_only_what_was_changed() -> None:
+async def test_older_release_rejects_only_data_whose_membership_changed() -> None:
     cluster = Changing(1, ("m1", "m2", "m3"))
     await cluster.until_agreed(3)
     msgspec.json.decode(identity(cluster, "m1"), type=FormerIdentity)
@@ -135,7 +135,7 @@ async def test_an_older_release_refuses_only_what_was_changed() -> None:
 
 
 @scene(virtual_time)
-async def test_a_store_of_the_first_format_gets_a_new_member_and_loses_its_founders() -> None:
+async def test_first_format_cluster_can_add_a_member_and_remove_its_initial_ones() -> None:
     names = ("m1", "m2", "m3")
     cluster = Changing(1, names)
     await cluster.until_agreed(3)
@@ -202,7 +202,7 @@ async def test_a_member_moves_to_another_address() -> None:
 
 @pytest.mark.parametrize("count", [2, 3])
 @scene(virtual_time)
-async def test_a_leader_that_applies_its_own_removal_goes_once_the_others_know(*, count: int) -> None:
+async def test_leader_that_removes_itself_exits_once_the_others_know(*, count: int) -> None:
     """It may have been elected with the change in its log."""
     names = ("m1", "m2", "m3")[:count]
     cluster = Changing(1, names)
@@ -221,7 +221,7 @@ async def test_a_leader_that_applies_its_own_removal_goes_once_the_others_know(*
 
 
 @scene(virtual_time)
-async def test_a_member_that_was_removed_while_it_was_away_is_told_and_ends() -> None:
+async def test_member_removed_while_down_is_notified_and_exits() -> None:
     cluster = Changing(1, ("m1", "m2", "m3"))
     await cluster.until_agreed(3)
     await asyncio.sleep(6)
@@ -249,7 +249,7 @@ async def test_a_member_is_added_while_one_is_down_if_a_majority_stays() -> None
 
 
 @scene(virtual_time)
-async def test_a_learner_stays_one_when_it_moves_and_a_voter_once_it_is_promoted() -> None:
+async def test_member_update_keeps_learner_status_and_promotion_makes_a_voter() -> None:
     cluster = Changing(1)
     await cluster.until_agreed(1)
     operator = Operator(cluster, "operator")

@@ -200,7 +200,7 @@ def is_noticed(body: Callable[[], Awaitable[None]]) -> bool:
 
 
 @pytest.mark.usefixtures("unchecked")
-def test_a_learner_that_counts_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_planted_bug_counting_learner_acks_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     true = Engine.acknowledge
 
     def credit(self: Engine, follower: RaftNode, index: int) -> None:
@@ -211,13 +211,13 @@ def test_a_learner_that_counts_is_noticed(monkeypatch: pytest.MonkeyPatch) -> No
 
 
 @pytest.mark.usefixtures("unchecked")
-def test_a_learner_that_elects_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_planted_bug_counting_learner_votes_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Engine, "is_voter", lambda *_: True)
     assert is_noticed(a_minority_has_a_learner_whom_it_asks_for_a_vote)
 
 
 @pytest.mark.usefixtures("unchecked")
-def test_changes_that_take_effect_uncommitted_are_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_planted_bug_applying_uncommitted_membership_changes_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     def hasten(self: Reconfiguration, change: MemberChange) -> asyncio.Future[int]:
         founders = self._membership.table.rows
         data = members.encode(MemberChange(change.kind, change.id, founders=founders))
@@ -230,6 +230,6 @@ def test_changes_that_take_effect_uncommitted_are_noticed(monkeypatch: pytest.Mo
 
 
 @pytest.mark.usefixtures("unchecked")
-def test_a_member_that_forgets_the_changes_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_planted_bug_forgetting_membership_changes_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(MemberIdentity, "known_commit_index", lambda self, wal: 1)
     assert is_noticed(a_founder_that_was_alone_comes_back)

@@ -102,5 +102,5 @@ async def scenario(seed: int) -> str:
 
 @pytest.mark.seeds
 @pytest.mark.parametrize("seed", SEEDS)
-def test_acknowledged_steps_survive_changes_of_members(seed: int) -> None:
+def test_acknowledged_writes_survive_membership_changes_under_faults(seed: int) -> None:
     virtual.run(scenario(seed))

@@ -36,7 +36,7 @@ def test_the_library_looks_up_each_exchanged_global(name: str) -> None:
     assert re.search(rf"(?<![\w.]){name}\b", inspect.getsource(library.SyncObj))
 
 
-def test_snapshots_tell_their_state_in_the_library_s_numbers() -> None:
+def test_snapshot_state_constants_match_pysyncobj() -> None:
     states = (snapshot._NOT_SERIALIZING, snapshot._SERIALIZING, snapshot._SUCCESS, snapshot._FAILED)
     library_s = (
         SERIALIZER_STATE.NOT_SERIALIZING,

@@ -18,7 +18,7 @@ from tests.unit.etcd.users import SWITCH_ON
 
 
 @scene(virtual_time)
-async def test_a_token_counts_at_once_at_members_that_hear_of_it_later() -> None:
+async def test_new_token_is_accepted_at_once_by_lagging_members() -> None:
     cluster, client = await settled()
     for kind, request in SWITCH_ON:
         await cluster.members["m1"].propose(kind, request.SerializeToString())

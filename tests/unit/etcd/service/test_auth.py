@@ -39,7 +39,7 @@ async def put(channel: Channel) -> None:
 
 
 @scene(real_time, 60)
-async def test_a_certificate_names_its_user() -> None:
+async def test_client_certificate_identifies_the_user() -> None:
     authority = Authority.create("ca", real_host())
     own = authority.issue("store", hosts=["127.0.0.1"], server=True)
     network = Http2Network()
@@ -82,7 +82,7 @@ async def test_neither_passwords_nor_tokens_are_on_disk(*, tmp_path: Path) -> No
 
 
 @scene(virtual_time)
-async def test_a_member_that_lags_refuses_no_write_by_rules_that_are_gone() -> None:
+async def test_lagging_member_does_not_reject_writes_by_stale_auth_rules() -> None:
     cluster, client = await settled()
     store = cluster.members[cluster.leader()]
     for kind, request in SWITCH_ON:

@@ -58,7 +58,7 @@ def takes(store: LocalStore, method: str, request: bytes) -> bool:
 
 
 @pytest.mark.parametrize("method", CALLS)
-def test_what_is_usual_is_taken(method: str) -> None:
+def test_fast_path_handles_ordinary_requests(method: str) -> None:
     store = LocalStore(real_host())
     assert takes(store, method, CALLS[method].SerializeToString())
 
@@ -71,7 +71,9 @@ def test_what_is_usual_is_taken(method: str) -> None:
         ("txn", few_operations),
     ],
 )
-def test_what_is_unusual_is_left(method: str, unusual: Callable[[LocalStore], None]) -> None:
+def test_fast_path_declines_when_the_store_is_in_a_special_state(
+    method: str, unusual: Callable[[LocalStore], None]
+) -> None:
     store = LocalStore(real_host())
     unusual(store)
     revision = store.machine.history.revision
@@ -81,7 +83,7 @@ def test_what_is_unusual_is_left(method: str, unusual: Callable[[LocalStore], No
 
 @pytest.mark.parametrize("method", CALLS)
 @pytest.mark.parametrize("request_", [b"\xff", b""])
-def test_what_is_wrong_is_left(method: str, request_: bytes) -> None:
+def test_fast_path_declines_invalid_requests(method: str, request_: bytes) -> None:
     """Without a key, or no message at all."""
     store = LocalStore(real_host())
     assert not takes(store, method, request_)

@@ -8,7 +8,7 @@ from tests.unit.etcd.sim_cluster import settled
 
 
 @scene(virtual_time)
-async def test_an_alarm_of_no_kind_is_not_raised() -> None:
+async def test_activating_alarm_type_none_raises_no_alarm() -> None:
     cluster, client = await settled()
     for action in (pb.AlarmRequest.ACTIVATE, pb.AlarmRequest.GET):
         request = pb.AlarmRequest(action=action, alarm=pb.NONE).SerializeToString()

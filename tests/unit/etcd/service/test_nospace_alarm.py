@@ -30,7 +30,9 @@ async def test_a_full_disk_raises_the_alarm_and_space_clears_it() -> None:
 
 
 @scene(virtual_time)
-async def test_a_full_disk_is_logged_once_while_nobody_takes_the_alarm(*, caplog: pytest.LogCaptureFixture) -> None:
+async def test_full_disk_is_logged_once_while_the_alarm_cannot_be_committed(
+    *, caplog: pytest.LogCaptureFixture
+) -> None:
     cluster = Cluster(1)
     cluster.boot("m1")
     await asyncio.sleep(1)
@@ -41,7 +43,7 @@ async def test_a_full_disk_is_logged_once_while_nobody_takes_the_alarm(*, caplog
 
 
 @scene(virtual_time)
-async def test_a_member_that_a_full_disk_ended_clears_its_alarm_when_it_is_back() -> None:
+async def test_member_stopped_by_a_full_disk_clears_its_alarm_after_restart() -> None:
     cluster = Cluster(1)
     for name in NAMES:
         cluster.boot(name)

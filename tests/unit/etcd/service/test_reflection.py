@@ -8,7 +8,7 @@ from tests.unit.etcd.served_store import served
 
 
 @scene(real_time, 30)
-async def test_what_grpc_s_tools_ask() -> None:
+async def test_grpc_health_check_and_reflection_are_served() -> None:
     async with served() as (_, channel, _):
         answer = await channel.unary("/grpc.health.v1.Health/Check", b"")
         assert health_pb2.HealthCheckResponse.FromString(answer).status == health_pb2.HealthCheckResponse.SERVING

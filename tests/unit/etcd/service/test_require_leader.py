@@ -67,7 +67,7 @@ async def test_streams_that_require_a_leader_end_within_five_seconds_of_its_loss
 
 
 @scene(virtual_time)
-async def test_an_election_ends_no_stream() -> None:
+async def test_leader_election_does_not_end_streams() -> None:
     loop = asyncio.get_running_loop()
     cluster, client = await settled()
     leader = cluster.leader()
@@ -82,7 +82,7 @@ async def test_an_election_ends_no_stream() -> None:
 
 
 @scene(virtual_time)
-async def test_a_member_that_stops_ends_its_streams_as_one_that_is_away() -> None:
+async def test_stopping_member_ends_its_streams_with_unavailable() -> None:
     """A clean end, or any other code, is final to etcd's own clients: they would not look for another member."""
     loop = asyncio.get_running_loop()
     cluster, client = await settled()

@@ -42,16 +42,16 @@ def read(data: bytes, names: list[bytes]) -> dict[bytes, dict[bytes, bytes]]:
 
 
 @given(contents)
-def test_what_is_written_is_read(model: dict[bytes, dict[bytes, bytes]]) -> None:
+def test_bolt_file_round_trips(model: dict[bytes, dict[bytes, bytes]]) -> None:
     assert read(encoded(model), [*model, b"another"]) == {b"another": {}, **model}
 
 
-def test_a_tree_of_several_levels() -> None:
+def test_multi_level_btree_round_trips() -> None:
     pairs = {b"%0400d" % number: b"%d" % number for number in range(500)}
     assert read(encoded({b"key": pairs}), [b"key"]) == {b"key": pairs}
 
 
-def test_the_meta_page_is_bbolts() -> None:
+def test_meta_page_matches_the_bbolt_layout() -> None:
     """Fields and their order are those of bbolt's internal/common, the checksum is FNV's published value of `a`."""
     assert encoded({})[:72].hex() == (
         "0000000000000000" "0400" "0000" "00000000" "edda0ced" "02000000" "00100000" "00000000"
@@ -60,7 +60,7 @@ def test_the_meta_page_is_bbolts() -> None:
     assert bolt.checksum(b"a") == bytes.fromhex("af63dc4c8601ec8c")[::-1]
 
 
-def test_a_file_that_is_cut_is_refused_wherever_that_is() -> None:
+def test_truncated_file_is_rejected_at_any_length() -> None:
     data = encoded({b"key": PAIRS})
     for size in [*range(0, len(data), 3001), len(data) - 1]:
         with pytest.raises(NotBolt, match=r"cut short|not a bbolt file"):
@@ -68,7 +68,7 @@ def test_a_file_that_is_cut_is_refused_wherever_that_is() -> None:
 
 
 @given(st.data())
-def test_a_damaged_file_is_refused_or_read_to_an_end(data: st.DataObject) -> None:
+def test_corrupt_file_is_rejected_or_read_without_crashing(data: st.DataObject) -> None:
     whole = bytearray(encoded({b"key": PAIRS}))
     for _ in range(data.draw(st.integers(1, 4))):
         page = data.draw(st.integers(0, len(whole) // bolt.PAGE_BYTES - 1))
@@ -80,7 +80,7 @@ def test_a_damaged_file_is_refused_or_read_to_an_end(data: st.DataObject) -> Non
         pass
 
 
-def test_the_newer_of_two_sound_meta_pages_counts() -> None:
+def test_file_is_readable_with_one_corrupt_meta_page_but_not_two() -> None:
     data = bytearray(encoded({b"key": PAIRS}))
     data[20] ^= 1
     assert read(bytes(data), [b"key"]) == {b"key": PAIRS}
@@ -89,7 +89,7 @@ def test_the_newer_of_two_sound_meta_pages_counts() -> None:
         read(bytes(data), [b"key"])
 
 
-def test_pairs_that_change_between_the_two_passes_are_noticed() -> None:
+def test_bucket_changed_between_write_passes_raises() -> None:
     pairs = dict(PAIRS)
     writer = BoltWriter([Bucket(b"key", lambda: sorted(pairs.items()))])
     for _ in writer.measure():

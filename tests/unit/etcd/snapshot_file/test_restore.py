@@ -46,7 +46,7 @@ def values(machine: Machine, revision: int = 0) -> dict[bytes, tuple[int, int, i
 
 
 @scene(virtual_time)
-async def test_a_new_store_of_three_begins_with_a_file() -> None:
+async def test_three_member_cluster_bootstraps_from_a_snapshot_file() -> None:
     cluster = Cluster(1, initial_snapshot="/f")  # type: ignore[arg-type]
     for name in NAMES:
         snapshot_files.save(cluster.disks[name], "/f", filled())
@@ -67,7 +67,7 @@ async def test_a_new_store_of_three_begins_with_a_file() -> None:
     await cluster.close()
 
 
-def test_everything_is_as_it_was() -> None:
+def test_restore_preserves_keys_history_and_leases() -> None:
     disk, machine = SimDisk(), filled()
     snapshot_files.save(disk, "/f", machine)
     again = begun(disk)
@@ -77,7 +77,7 @@ def test_everything_is_as_it_was() -> None:
     assert [(lease.id, lease.ttl_s, list(lease.keys)) for lease in again.leases.all()] == [(-5, 600, [b"c"])]
 
 
-def test_revisions_from_before_are_compacted_where_the_store_goes_on_later() -> None:
+def test_bump_revision_marks_earlier_revisions_compacted() -> None:
     """What `etcdutl snapshot restore --bump-revision 1000 --mark-compacted` is for: clients list anew."""
     disk = SimDisk()
     snapshot_files.save(disk, "/f", filled())
@@ -90,7 +90,7 @@ def test_revisions_from_before_are_compacted_where_the_store_goes_on_later() -> 
     assert values(again)[b"d"] == (1007, 1007, 1, 0)
 
 
-def test_alarms_about_room_stay_behind() -> None:
+def test_restore_drops_nospace_alarms_and_keeps_corrupt_alarms() -> None:
     disk, machine = SimDisk(), filled()
     for kind in (pb.NOSPACE, pb.CORRUPT):
         request = pb.AlarmRequest(action=pb.AlarmRequest.ACTIVATE, memberID=9, alarm=kind)
@@ -109,7 +109,7 @@ def change(revision: int, key: bytes, create_revision: int = 0, number: int = 0)
     return place, kv.SerializeToString()
 
 
-def test_a_compaction_that_etcd_had_begun_is_finished() -> None:
+def test_restore_finishes_a_compaction_that_etcd_had_started() -> None:
     """In the file are versions that it was to remove, and what `etcdutl snapshot restore --bump-revision` puts in."""
     disk = SimDisk()
     changes = [change(2, b"a", 2), change(3, b"a", 2), change(3, b"b", 3, 1), change(4, b"b"), change(5, b"c", 5)]
@@ -125,7 +125,7 @@ def test_a_compaction_that_etcd_had_begun_is_finished() -> None:
     assert values(again) == {b"a": (2, 6, 5, 0)}
 
 
-def test_a_beginning_that_was_broken_off_is_done_again() -> None:
+def test_interrupted_restore_is_redone() -> None:
     disk = SimDisk()
     snapshot_files.save(disk, "/f", filled())
     rename = disk.rename
@@ -153,7 +153,7 @@ def test_a_beginning_that_was_broken_off_is_done_again() -> None:
         (lambda data: data[:-33] + b"x" + data[-32:], "/f: it is damaged: its SHA-256 is another"),
     ],
 )
-def test_files_that_cannot_be_trusted_are_refused_by_name(damage, said: str) -> None:  # type: ignore[no-untyped-def]
+def test_invalid_snapshot_files_are_rejected_with_the_reason(damage, said: str) -> None:  # type: ignore[no-untyped-def]
     disk = SimDisk()
     snapshot_files.save(disk, "/f", filled())
     file = disk.open("/f")
@@ -164,7 +164,7 @@ def test_files_that_cannot_be_trusted_are_refused_by_name(damage, said: str) -> 
         begun(disk)
 
 
-def test_a_members_own_file_is_taken_without_a_hash_on_request() -> None:
+def test_skip_hash_check_accepts_a_file_without_a_hash() -> None:
     disk = SimDisk()
     snapshot_files.save(disk, "/f", filled())
     file = disk.open("/f")
@@ -173,7 +173,7 @@ def test_a_members_own_file_is_taken_without_a_hash_on_request() -> None:
 
 
 @pytest.mark.parametrize("bump_revision", [-1, 1 << 63])
-def test_revisions_stay_within_what_clients_take(bump_revision: int) -> None:
+def test_out_of_range_bump_revision_is_rejected(bump_revision: int) -> None:
     disk = SimDisk()
     snapshot_files.save(disk, "/f", filled())
     with pytest.raises(BadSnapshotFile, match="out of range"):
@@ -195,7 +195,7 @@ def with_users() -> Machine:
     return machine
 
 
-def test_users_and_their_passwords_are_there_again() -> None:
+def test_restore_preserves_users_and_passwords() -> None:
     disk, machine = SimDisk(), with_users()
     snapshot_files.save(disk, "/f", machine)
     again = begun(disk)
@@ -204,7 +204,7 @@ def test_users_and_their_passwords_are_there_again() -> None:
 
 
 @pytest.mark.parametrize("own", [{}, {b"argosy": {b"users": with_users().users.save()}}])
-def test_users_of_an_etcd_are_refused(own: dict[bytes, dict[bytes, bytes]]) -> None:
+def test_upstream_etcd_snapshot_with_auth_enabled_is_rejected(own: dict[bytes, dict[bytes, bytes]]) -> None:
     """Without them the keys would be open. What Argosy's store once wrote is outdated where an etcd made changes."""
     disk = SimDisk()
     auth = {b"authEnabled": b"\x01", b"authRevision": struct.pack(">Q", 99)}

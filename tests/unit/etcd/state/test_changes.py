@@ -18,7 +18,7 @@ class Stretch(list[Item]):
         raise AssertionError("every change is looked at for the newest")
 
 
-def test_the_newest_changes_cost_nothing_for_those_before_them() -> None:
+def test_reading_the_newest_changes_does_not_scan_older_ones() -> None:
     changes = Changes()
     for revision in range(2, 12):
         changes.append(Item.make(b"key", b"", 2, revision, revision - 1, 0))
@@ -41,7 +41,7 @@ def test_versions_that_were_replaced_take_little_memory() -> None:
     assert taken < 1 << 20 < machine.history.size_bytes / 4
 
 
-def test_what_does_not_compress_is_held_once() -> None:
+def test_incompressible_values_are_not_held_twice_in_memory() -> None:
     """Large Secrets would take twice their size, until the next compaction."""
     machine, rng = Machine(recent_bytes=64 << 10), SeededRng(1)
     tracemalloc.start()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.etcd.state.leases import LeaseClock, Leases
 
 
-def test_the_lease_clock() -> None:
+def test_lease_clock_tracks_expiry_and_remaining_ttl() -> None:
     leases = Leases()
     clock = LeaseClock(leases)
     for lease in (1, 2, 3):
@@ -24,7 +24,7 @@ def test_the_lease_clock() -> None:
     assert clock.left_s(1, 300.0) == 10 and clock.take_expired(310.0) == [1, 2]
 
 
-def test_long_leases_that_were_revoked_are_not_remembered_until_their_time() -> None:
+def test_revoked_leases_do_not_accumulate_in_the_expiry_queue() -> None:
     leases = Leases()
     clock = LeaseClock(leases)
     leases.grant(1, 10)

@@ -110,7 +110,7 @@ def through_snapshot(machine: Machine, *, as_file: bool = False) -> Machine:
 @given(
     st.lists(st.one_of(put, delete, txn, compact, snapshot, file), max_size=25), st.sampled_from([0, 1500, 1 << 20])
 )
-def test_the_machine_is_the_model(operations: list[tuple], recent_bytes: int) -> None:  # type: ignore[type-arg]
+def test_state_machine_matches_the_reference_model(operations: list[tuple], recent_bytes: int) -> None:  # type: ignore[type-arg]
     machine, model = Machine(recent_bytes=recent_bytes), Model()
     for operation in operations:
         kind = operation[0]
@@ -169,7 +169,7 @@ def test_commands_that_are_garbage_change_nothing() -> None:
     assert machine.hash(0) == before
 
 
-def test_what_was_on_its_way_when_users_were_switched_on_is_refused() -> None:
+def test_in_flight_anonymous_write_is_rejected_once_auth_is_enabled() -> None:
     machine = Machine()
     for kind, request in SWITCH_ON:
         machine.apply(kind, request.SerializeToString())

@@ -29,7 +29,9 @@ FIRST = Table((Row(1, "a", "a", ("http://a:1",)),))
         (MemberChange(PROMOTE, 1), FAILED_PRECONDITION, "etcdserver: can only promote a learner member"),
     ],
 )
-def test_what_does_not_fit_is_refused_as_by_etcd(change: MemberChange, code: int, message: str) -> None:
+def test_invalid_membership_changes_are_rejected_with_etcd_errors(
+    change: MemberChange, code: int, message: str
+) -> None:
     table = FIRST.changed(MemberChange(ADD, 9, ("http://l:1",), is_learner=True))
     with pytest.raises(StoreError) as caught:
         table.changed(change)
@@ -46,7 +48,7 @@ def test_bad_urls_are_refused_as_by_etcd(urls: tuple[str, ...]) -> None:
     )
 
 
-def test_a_removed_member_s_id_never_comes_back_and_its_alarm_goes() -> None:
+def test_removing_a_member_retires_its_id_and_clears_its_alarms() -> None:
     machine = Machine()
     machine.alarms = {(1, 1): None, (2, 1): None}
     machine.change_members(MemberChange(ADD, 2, (URL,), founders=FIRST.rows))

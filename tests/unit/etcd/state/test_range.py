@@ -6,7 +6,7 @@ from argosy.etcd.state.machine import Kind, Machine
 from argosy.pb import etcd_pb2 as pb
 
 
-def test_a_range_is_cut_to_the_size_that_is_asked_for() -> None:
+def test_range_response_is_truncated_to_limit_bytes() -> None:
     machine = Machine()
     for number in range(10):
         put = pb.PutRequest(key=b"k%d" % number, value=bytes(1000 if number else 9000))

@@ -9,7 +9,7 @@ from argosy.etcd.state.range_index import RangeIndex
 
 
 @given(st.lists(st.tuples(st.binary(min_size=1, max_size=2), st.binary(max_size=2)), max_size=20), st.data())
-def test_the_range_index_finds_all(ranges: list[tuple[bytes, bytes]], data: st.DataObject) -> None:
+def test_range_index_matches_a_linear_search(ranges: list[tuple[bytes, bytes]], data: st.DataObject) -> None:
     index: RangeIndex[tuple[bytes, bytes | None]] = RangeIndex()
     distinct = {(low, high or None) for low, high in ranges if not high or high > low}
     distinct |= {(low, low + b"\0") for low, _ in ranges}

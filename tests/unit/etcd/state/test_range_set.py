@@ -12,7 +12,7 @@ RANGES = some.tuples(KEYS, some.none() | KEYS)
 
 
 @given(some.lists(RANGES, max_size=6), RANGES)
-def test_ranges_contain_what_their_keys_do(held: list[tuple[bytes, bytes | None]], asked) -> None:
+def test_range_set_containment_matches_a_per_key_check(held: list[tuple[bytes, bytes | None]], asked) -> None:
     keys = [bytes((one, *two)) for one in range(5) for two in [(), *[(three,) for three in range(5)]]]
 
     def within(key: bytes, ranges: list[tuple[bytes, bytes | None]]) -> bool:

@@ -8,7 +8,7 @@ from argosy.etcd.state import tokens
 from argosy.pb import users_pb2
 
 
-def test_a_token_that_is_not_used_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_idle_tokens_expire_and_the_oldest_are_evicted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tokens, "MAX_TOKENS", 3)
     known = tokens.Tokens()
 

@@ -87,7 +87,7 @@ async def test_a_watch_from_a_negative_revision_is_refused() -> None:
 
 
 @scene(real_time)
-async def test_fragments() -> None:
+async def test_large_watch_response_is_split_into_fragments() -> None:
     store = LocalStore(real_host())
     stream = store.hub.stream()
     stream.create(pb.WatchCreateRequest(key=b"a", range_end=b"\0", fragment=True))
@@ -123,7 +123,7 @@ def write(store: LocalStore, key: bytes, times: int) -> None:
 
 
 @scene(virtual_time)
-async def test_a_watch_from_a_future_revision_hears_of_nothing_before_it() -> None:
+async def test_watch_from_a_future_revision_gets_no_earlier_events() -> None:
     store = LocalStore(real_host())
     stream = store.hub.stream()
     stream.create(pb.WatchCreateRequest(key=b"k", start_revision=5, progress_notify=True))
@@ -143,7 +143,7 @@ async def test_a_watch_from_a_future_revision_hears_of_nothing_before_it() -> No
 
 
 @scene(virtual_time)
-async def test_a_quiet_watch_goes_on_after_a_snapshot_from_where_the_member_was() -> None:
+async def test_idle_watch_resumes_after_a_snapshot_install() -> None:
     store = LocalStore(real_host())
     stream = store.hub.stream()
     stream.create(pb.WatchCreateRequest(key=b"k"))
@@ -171,7 +171,7 @@ async def test_a_watch_that_is_cancelled_twice_and_closed_leaves_nothing() -> No
 
 
 @scene(virtual_time)
-async def test_every_watch_of_a_stream_is_told_of_progress_though_it_never_had_an_event() -> None:
+async def test_progress_notification_reaches_watches_that_never_had_an_event() -> None:
     store = LocalStore(real_host())
     write(store, b"other", 3)
     stream = store.hub.stream()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.etcd.storage.sync_times import SyncTimes
 
 
-def test_a_commit_is_the_disk_s_work_and_the_wait_for_it() -> None:
+def test_commit_duration_includes_queue_wait_and_fsync() -> None:
     class Clock:
         seconds = 0.0
 

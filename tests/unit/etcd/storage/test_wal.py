@@ -44,7 +44,7 @@ def segments(disk: SimDisk) -> list[str]:
     return [name for name in disk.listdir("/w") if name.endswith(".wal")]
 
 
-def test_what_is_flushed_survives_a_power_cut() -> None:
+def test_flushed_entries_survive_a_power_cut() -> None:
     disk = SimDisk()
     wal = make(disk)
     fill(wal, 1, 30)
@@ -57,7 +57,7 @@ def test_what_is_flushed_survives_a_power_cut() -> None:
     assert again.term_at(29) == 1 and again.term_at(30) is None
 
 
-def test_truncation_is_remembered() -> None:
+def test_truncation_survives_reopening() -> None:
     disk = SimDisk()
     wal = make(disk)
     fill(wal, 1, 10)
@@ -102,7 +102,7 @@ def test_a_long_log_is_read_in_pieces() -> None:
     assert [index for _, index, _ in wal[5:]] == [6, 7]
 
 
-def test_committed_entries_are_never_cut_off() -> None:
+def test_committed_entries_are_never_truncated() -> None:
     wal = make(SimDisk())
     fill(wal, 1, 10)
     failures: list[BaseException] = []
@@ -113,7 +113,7 @@ def test_committed_entries_are_never_cut_off() -> None:
     assert wal.last_index == 9 and failures
 
 
-def test_a_late_sync_of_entries_cut_off_does_not_count() -> None:
+def test_late_fsync_of_truncated_entries_does_not_advance_the_durable_index() -> None:
     pending: list[tuple[Callable[[], None], Callable[[BaseException | None], None]]] = []
     wal = Wal(SimDisk(), "/w", 1, lambda work, done: pending.append((work, done)))
     for index in range(1, 6):
@@ -130,7 +130,7 @@ def test_a_late_sync_of_entries_cut_off_does_not_count() -> None:
     assert wal.durable == 2
 
 
-def test_segments_go_once_a_snapshot_covers_them() -> None:
+def test_segments_are_deleted_once_a_snapshot_covers_them() -> None:
     disk = SimDisk()
     wal = make(disk)
     fill(wal, 1, 400)
@@ -145,7 +145,7 @@ def test_segments_go_once_a_snapshot_covers_them() -> None:
     assert again[0] == (b"command 351", 351, 1)
 
 
-def test_some_entries_stay_before_a_snapshot() -> None:
+def test_retain_bytes_keeps_entries_before_a_snapshot() -> None:
     wal = make(SimDisk(), retain_bytes=110)
     fill(wal, 1, 50)
     wal.deleteEntriesTo(40)
@@ -208,7 +208,7 @@ def test_a_flipped_bit_is_never_served(seed: int) -> None:
     assert found == good[: len(found)] and len(found) >= 58
 
 
-def test_a_missing_segment_and_a_strange_owner() -> None:
+def test_missing_segment_and_wrong_owner_are_rejected() -> None:
     disk = SimDisk()
     fill(make(disk), 1, 300)
     with pytest.raises(OtherOwner, match="another --name"):
@@ -218,7 +218,7 @@ def test_a_missing_segment_and_a_strange_owner() -> None:
         make(disk)
 
 
-def test_term_and_vote() -> None:
+def test_term_and_vote_survive_reopening_and_torn_writes() -> None:
     disk = SimDisk()
     wal = make(disk)
     assert (wal.getCurrentTerm(), wal.getVotedForNodeId()) == (0, None)
@@ -256,7 +256,7 @@ def test_a_full_disk_stops_the_log() -> None:
 
 
 @scene(real_time)
-async def test_a_thread_syncs_groups() -> None:
+async def test_background_thread_batches_fsyncs() -> None:
     class Slow(SimDisk):
         syncs = 0
 

@@ -67,7 +67,7 @@ EXPECTED = [
 
 @pytest.mark.parametrize("level", ["Metadata", "Request", "RequestResponse"])
 @pytest.mark.parametrize("requests", [by_rest, by_grpc])
-def test_each_verb_leaves_its_events(with_rest, log, requests, level):
+def test_each_verb_is_audited_at_the_policy_level(with_rest, log, requests, level):
     rule = {"level": level, "users": ["kubernetes-admin"], "resources": [{"group": "", "resources": ["configmaps"]}]}
     with_rest(requests, **log.options(rule))
     assert {event["level"] for event in log.events(stage=None)} == {level}
@@ -102,7 +102,7 @@ def test_each_verb_leaves_its_events(with_rest, log, requests, level):
         assert log.only(verb="list")["responseObject"]["items"][0]["data"] == {"a": "1"}
 
 
-def test_what_is_answered_in_protobuf_is_written_in_json(with_rest, log):
+def test_protobuf_responses_are_logged_as_json(with_rest, log):
     async def body(api, http):
         await http.call("POST", CONFIG_MAPS, json=config_map(a="1"))
         for path in (f"{CONFIG_MAPS}/cm", CONFIG_MAPS, f"{CONFIG_MAPS}/nope"):
@@ -117,7 +117,7 @@ def test_what_is_answered_in_protobuf_is_written_in_json(with_rest, log):
     assert missing["responseObject"]["reason"] == "NotFound"
 
 
-def test_the_policy_says_whose_bodies_are_written(with_rest, log):
+def test_policy_selects_which_resources_have_bodies_logged(with_rest, log):
     """As upstream's example does it: Secrets, ConfigMaps and tokens without what is in them."""
     secrets = [{"group": "", "resources": ["secrets", "configmaps", "serviceaccounts/token"]}]
     options = log.options(
@@ -153,7 +153,7 @@ def test_the_policy_says_whose_bodies_are_written(with_rest, log):
     assert made["responseObject"]["metadata"]["uid"] and "managedFields" not in made["responseObject"]["metadata"]
 
 
-def test_who_where_from_and_as_whom(with_rest, log):
+def test_event_records_user_source_and_impersonation(with_rest, log):
     async def body(api, http):
         headers = {
             "Audit-Id": "mine",
@@ -184,7 +184,7 @@ def test_who_where_from_and_as_whom(with_rest, log):
     assert "impersonatedUser" not in log.only(auditID="mine", stage="RequestReceived")
 
 
-def test_credentials_that_are_no_good(with_rest, log):
+def test_failed_authentication_is_audited(with_rest, log):
     async def body(api, http):
         stranger = await api.http_of(headers={"Authorization": "Bearer nonsense"})
         response, _ = await stranger.call("GET", "/api/v1/pods")
@@ -201,7 +201,7 @@ def test_credentials_that_are_no_good(with_rest, log):
         assert event["responseStatus"]["message"] == "Authentication failed, attempted: bearer"
 
 
-def test_what_nobody_expected(with_rest, log):
+def test_unhandled_exception_is_audited_at_the_panic_stage(with_rest, log):
     async def body(api, http):
         def broken(*_):
             raise RuntimeError("bad luck")
@@ -219,7 +219,7 @@ def test_what_nobody_expected(with_rest, log):
     assert len(log.events(stage="Panic")) == 2
 
 
-def test_what_clients_send_cannot_break_the_log(with_rest, log):
+def test_malformed_client_input_cannot_corrupt_the_log(with_rest, log):
     async def body(api, http):
         reader, writer = await asyncio.open_connection(
             *api.server.rest_addresses[0], ssl=http._session.connector._ssl, server_hostname="127.0.0.1"
@@ -245,7 +245,7 @@ def test_what_clients_send_cannot_break_the_log(with_rest, log):
     assert good == {"apiVersion": "v1", "kind": "ConfigMap", "data": {"a": "b"}}
 
 
-def test_what_admission_has_to_say(hooked, log):
+def test_admission_annotations_are_audited(hooked, log):
     def answering(heard):
         patch = [{"op": "add", "path": "/data/b", "value": "2"}] if heard.path.startswith("/mutate") else None
         return answer(heard, patch=patch, auditAnnotations={"seen": "yes", "no/good": "x"})
@@ -291,7 +291,7 @@ class StillClock(RealClock):
         return self.now_s
 
 
-def test_a_request_of_more_than_500_ms_says_where_its_time_went(hooked, log):
+def test_request_slower_than_500_ms_gets_latency_annotations(hooked, log):
     clock = StillClock()
 
     def answering(heard):
@@ -315,7 +315,7 @@ def test_a_request_of_more_than_500_ms_says_where_its_time_went(hooked, log):
     assert slow == {"mutating-webhook": "1.25s", "validating-webhook": "625ms", "total": "1.875s"}
 
 
-def test_a_webhook_that_fails_open_leaves_a_trace(hooked, log):
+def test_webhook_that_fails_open_adds_an_audit_annotation(hooked, log):
     async def body(api, server):
         for kind in ("Mutating", "Validating"):
             await configure(api, kind, hook(server, f"{kind.lower()}.example.org", failurePolicy="Ignore"))
@@ -328,7 +328,7 @@ def test_a_webhook_that_fails_open_leaves_a_trace(hooked, log):
     assert said["failed-open.validating.webhook.admission.k8s.io/round_0_index_0"] == "validating.example.org"
 
 
-def test_metrics_and_no_warning_where_there_is_a_log(with_rest, log):
+def test_enabled_audit_log_exports_metrics_and_suppresses_the_warning(with_rest, log):
     async def body(api, http):
         path = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings"
         response, _ = await http.call("POST", path, json=binding(actions=["Audit"]))
@@ -342,7 +342,7 @@ def test_metrics_and_no_warning_where_there_is_a_log(with_rest, log):
     assert len(log.events()) == 1
 
 
-def test_why_a_request_was_allowed(with_api, log):
+def test_event_records_the_authorization_reason(with_api, log):
     async def body(api):
         rbac = "rbac.authorization.k8s.io"
         metadata = {"name": "readers", "namespace": "default"}
@@ -363,7 +363,7 @@ def test_why_a_request_was_allowed(with_api, log):
     assert said == [start + 'Group "people"', start + 'ServiceAccount "robot/kube-system"']
 
 
-def test_what_has_no_namespace_is_in_none(with_api, log):
+def test_cluster_scoped_resource_is_audited_without_a_namespace(with_api, log):
     """A call that names one nevertheless escapes no rule by it."""
 
     async def body(api):
@@ -376,7 +376,7 @@ def test_what_has_no_namespace_is_in_none(with_api, log):
     assert log.only()["objectRef"]["name"] == "readers"
 
 
-def test_what_is_run_in_containers(with_rest, log):
+def test_pod_exec_requests_are_audited(with_rest, log):
     async def body(api, http):
         with pytest.raises(ApiError):
             await api.client().pods.exec("p", ["sh", "-c", "id"])

@@ -59,7 +59,7 @@ def control(seats: int = 600) -> FlowControl:
         (Action(User("nobody at all"), "list", "", "pods"), "catch-all", "catch-all"),
     ],
 )
-def test_requests_belong_where_upstream_puts_them(action: Action, schema: str, level: str) -> None:
+def test_requests_map_to_upstream_flow_schemas_and_priority_levels(action: Action, schema: str, level: str) -> None:
     flow = control().flow(action)
     assert (flow.schema.name, flow.level.name) == (schema, level)
 
@@ -100,7 +100,9 @@ def test_rules_match_as_upstreams(spec: JsonObject, action: Action, expected: bo
 
 
 @given(st.text(ANY), st.integers(1, 128), st.data())
-def test_a_hand_has_different_queues(flow: str, queues: int, data: st.DataObject) -> None:
+def test_shuffle_sharding_deals_distinct_queues_deterministically(
+    flow: str, queues: int, data: st.DataObject
+) -> None:
     hand = deal(flow, queues, size := data.draw(st.integers(1, min(queues, 8))))
     assert len(set(hand)) == size
     assert all(0 <= number < queues for number in hand)
@@ -122,7 +124,7 @@ async def fill(flows: FlowControl, user: User) -> list[Flow]:
 
 
 @scene(play)
-async def test_a_level_borrows_what_others_lend_and_leaves_them_their_own(flows: FlowControl) -> None:
+async def test_priority_level_borrows_only_the_lendable_seats_of_others(flows: FlowControl) -> None:
     taken = await fill(flows, SOMEBODY)
     lent = sum(level.lendable for level in flows.levels.values() if level.name != "global-default")
     assert len(taken) == 20 + lent
@@ -136,7 +138,7 @@ async def test_a_level_borrows_what_others_lend_and_leaves_them_their_own(flows:
 
 
 @scene(play)
-async def test_waits_for_a_seat_are_counted_with_a_bound_of_15_seconds(flows: FlowControl) -> None:
+async def test_seat_wait_histogram_has_a_15_second_bucket(flows: FlowControl) -> None:
     taken = await fill(flows, SOMEBODY)
     asyncio.get_running_loop().call_later(12, flows.leave, taken[0])
     await flows.enter(taken[0])
@@ -152,7 +154,7 @@ async def test_waits_for_a_seat_are_counted_with_a_bound_of_15_seconds(flows: Fl
 
 
 @scene(play)
-async def test_a_quiet_user_does_not_wait_for_a_loud_one(flows: FlowControl) -> None:
+async def test_light_user_is_not_starved_by_a_heavy_user(flows: FlowControl) -> None:
     taken, order = await fill(flows, SOMEBODY), []
 
     async def ask(user: User) -> None:
@@ -174,7 +176,7 @@ async def test_a_quiet_user_does_not_wait_for_a_loud_one(flows: FlowControl) -> 
 
 
 @scene(play)
-async def test_a_hand_of_large_requests_does_not_take_all_seats_of_a_level(flows: FlowControl) -> None:
+async def test_large_requests_of_one_flow_do_not_take_all_seats_of_a_level(flows: FlowControl) -> None:
     """As it would with up to ten seats each, and six queues to a hand."""
     level = flows.flow(Action(SOMEBODY, "list", "", "pods")).level
     level.borrowable = 0
@@ -186,7 +188,7 @@ async def test_a_hand_of_large_requests_does_not_take_all_seats_of_a_level(flows
 
 
 @scene(play)
-async def test_who_finds_no_place_or_waits_too_long_is_told_to_come_again(flows: FlowControl) -> None:
+async def test_full_queue_or_wait_timeout_rejects_the_request(flows: FlowControl) -> None:
     (flow, *_) = await fill(flows, SOMEBODY)
     places = flow.level.queues.hand_size * flow.level.queues.max_length
     loop = asyncio.get_running_loop()
@@ -258,7 +260,7 @@ def priority_level(name: str) -> JsonObject:
 
 
 @scene("with_api")
-async def test_a_flow_schema_has_all_verbs_and_conditions_of_others(api) -> None:
+async def test_flow_schema_supports_all_verbs_and_keeps_foreign_conditions(api) -> None:
     schemas = api.client().resource(flow_defaults.GROUP, "v1", "flowschemas")
     await schemas.create(flow_schema("mine", "system", "noxu"))
     mine = {"type": "Mine", "status": "True", "reason": "R", "message": "m"}
@@ -274,7 +276,7 @@ async def test_a_flow_schema_has_all_verbs_and_conditions_of_others(api) -> None
 
 
 @scene("with_rest")
-async def test_objects_take_effect(api, http) -> None:
+async def test_flow_schemas_and_priority_levels_take_effect(api, http) -> None:
     """As upstream's test/e2e/apimachinery/flowcontrol.go asks for: answers name the objects that they belong to."""
     client = api.client()
     schemas = client.resource(flow_defaults.GROUP, "v1", "flowschemas")
@@ -305,7 +307,7 @@ async def test_objects_take_effect(api, http) -> None:
 
 
 @scene("with_api", max_requests_inflight=0, max_mutating_requests_inflight=0)
-async def test_too_many_calls_at_once_are_told_to_come_again(api, *, monkeypatch):
+async def test_too_many_concurrent_requests_get_429_with_retry_after(api, *, monkeypatch):
     monkeypatch.setattr(flow_control, "PATIENCE_S", 0.05)
     error = await refused(api.client("alice").resource("", "v1", "pods").list(), 429)
     assert error.status["details"]["retryAfterSeconds"] == 1

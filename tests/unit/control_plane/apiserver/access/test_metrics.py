@@ -14,7 +14,7 @@ from tests.unit.control_plane.apiserver.crd_cases import until
 from tests.unit.control_plane.apiserver.metric_cases import samples
 
 
-def test_durations_are_counted_up_to_each_bound():
+def test_duration_histogram_buckets_are_cumulative():
     metrics = Metrics(SimpleNamespace(levels={}, schemas=[]))
     for seconds in (0.001, 0.005, 0.006, 60.0, 61.0):
         metrics.request("GET", 200, seconds)
@@ -26,7 +26,7 @@ def test_durations_are_counted_up_to_each_bound():
     assert f'{name}_sum{{verb="GET"}} 121.012' in lines
 
 
-def test_how_long_clients_certificates_last():
+def test_client_certificate_expiration_histogram():
     metrics = Metrics(SimpleNamespace(levels={}, schemas=[]))
     for left_s in (-1, 1800, 1801, 40_000_000):
         metrics.certificate(left_s)
@@ -40,7 +40,7 @@ def test_how_long_clients_certificates_last():
     ]
 
 
-def test_certificates_say_until_when_they_are_valid():
+def test_client_certificate_expiry_is_parsed_for_rest_and_grpc():
     """By REST and by gRPC."""
     issued = Authority.create("test", real_host()).issue("someone", hosts=[], server=False)
     user, ends_s = x509.PemUsers().user(issued.certificate)
@@ -49,7 +49,7 @@ def test_certificates_say_until_when_they_are_valid():
     assert x509.ends_s(written) == ends_s > real_host().clock.now()
 
 
-def test_aggregated_apis_that_are_away():
+def test_unavailable_apiservices_are_reported():
     apis = [
         {"metadata": {"name": "v1.here"}, "status": {"conditions": [{"type": "Available", "status": "True"}]}},
         {"metadata": {"name": "v1.away"}, "status": {"conditions": [{"type": "Available", "status": "False"}]}},
@@ -91,7 +91,7 @@ async def test_the_sizes_of_watch_events_add_up_to_what_was_sent(api, http):
 
 
 @scene("with_rest")
-async def test_filters_are_timed_with_bounds_up_to_30_seconds(api, http):
+async def test_filter_duration_histogram_has_buckets_up_to_30_seconds(api, http):
     await http.call("GET", CONFIG_MAPS)
     found = samples(api, "apiserver_request_filter_duration_seconds_bucket", "filter", "le")
     for name in ("authentication", "authorization", "priorityandfairness"):
@@ -100,7 +100,7 @@ async def test_filters_are_timed_with_bounds_up_to_30_seconds(api, http):
 
 
 @scene("with_api")
-async def test_the_stores_progress_notifications_are_counted_as_bookmarks(api):
+async def test_etcd_progress_notifications_are_counted_as_bookmarks(api):
     before = samples(api, "etcd_bookmark_total")[()]
     feeder = api.server.parts.feeder
     waiting = asyncio.create_task(feeder.wait_for(feeder.revision + 1000, 60.0))

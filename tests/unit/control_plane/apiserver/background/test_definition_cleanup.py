@@ -16,7 +16,7 @@ from tests.unit.control_plane.apiserver.crd_cases import (
 
 
 @scene("with_api")
-async def test_a_deleted_definition_deletes_its_objects_first(api) -> None:
+async def test_deleting_a_crd_deletes_its_custom_resources_first(api) -> None:
     await established(api, definition())
     await cron_tabs(api).create(cron_tab("a"))
     held = cron_tab("held")
@@ -52,7 +52,7 @@ async def test_a_deleted_definition_deletes_its_objects_first(api) -> None:
 
 
 @scene("with_api")
-async def test_a_definition_goes_whatever_its_status_says_of_stored_versions(api) -> None:
+async def test_crd_is_deleted_regardless_of_status_stored_versions(api) -> None:
     """None are as good as the one that is stored; one that it has not would not pass an update."""
     name = "crontabs.stable.example.com"
     await established(api, definition())

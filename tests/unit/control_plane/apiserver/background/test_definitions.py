@@ -16,7 +16,7 @@ from tests.unit.control_plane.apiserver.crd_cases import (
 
 
 @scene("with_api")
-async def test_a_definition_is_established_and_its_objects_are_served_at_once(api) -> None:
+async def test_crd_is_established_and_its_resources_are_served_at_once(api) -> None:
     crd = await established(api, definition(shortNames=["ct"], categories=["all"]))
     assert crd["spec"]["names"] == {
         "plural": "crontabs",
@@ -44,7 +44,7 @@ async def test_a_definition_is_established_and_its_objects_are_served_at_once(ap
 
 
 @scene("with_api")
-async def test_names_of_a_group_are_given_once_and_again_when_they_are_free(api) -> None:
+async def test_conflicting_crd_names_are_accepted_only_once_freed(api) -> None:
     await established(api, definition(shortNames=["ct"]))
     await definitions(api).create(definition("cranetabs", "CronTab", singular="cranetab", shortNames=["ct"]))
 

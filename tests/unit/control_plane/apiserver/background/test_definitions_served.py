@@ -29,7 +29,7 @@ JSON = {"Content-Type": "application/json"}
 
 
 @scene("with_rest")
-async def test_discovery_follows(api, http) -> None:
+async def test_discovery_reflects_crds(api, http) -> None:
     response, _ = await http.call("GET", ROOT)
     assert response.status == 404
     versions = [version("v1beta1", storage=False), version()]
@@ -96,7 +96,7 @@ async def test_openapi_documents_have_the_schema(api, http) -> None:
 
 
 @scene("with_rest")
-async def test_tables_and_media_types(api, http) -> None:
+async def test_custom_resources_support_tables_media_types_and_field_validation(api, http) -> None:
     beta = version("v1beta1", storage=False, deprecated=True, additionalPrinterColumns=None)
     await established(api, definition(versions=[version(), beta]))
     response, made = await http.call("POST", TABS, data=json.dumps(cron_tab()), headers=JSON)
@@ -134,7 +134,7 @@ async def test_tables_and_media_types(api, http) -> None:
 
 
 @scene("with_api")
-async def test_rights_are_given_by_group_and_resource(api) -> None:
+async def test_rbac_applies_to_custom_resources_by_group_and_resource(api) -> None:
     await established(api, definition())
     await cron_tabs(api).create(cron_tab())
     reader = api.client("reader", "readers")
@@ -292,7 +292,7 @@ async def test_apply_reaches_the_subresources_of_built_in_kinds(api) -> None:
 
 
 @scene("with_api")
-async def test_another_server_serves_what_was_established_here(api) -> None:
+async def test_crd_is_served_at_once_by_another_api_server(api) -> None:
     address = "10.77.2.2:6444"
     serving = api.authority.issue("kube-apiserver", hosts=["10.77.2.2"], server=True)
     config = Config(etcd_servers=("10.77.1.1:2379",), listen_grpc=(address,))
@@ -320,7 +320,7 @@ async def test_another_server_serves_what_was_established_here(api) -> None:
 
 
 @scene("with_api")
-async def test_a_definition_without_a_schema_takes_and_merges_anything(api) -> None:
+async def test_schemaless_crd_accepts_and_merges_any_fields(api) -> None:
     free = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     await established(api, definition(versions=[version(schema=free, subresources=None)]))
     tabs = cron_tabs(api)
@@ -339,7 +339,7 @@ async def test_a_definition_without_a_schema_takes_and_merges_anything(api) -> N
 
 
 @scene("with_rest")
-async def test_go_clients_may_send_definitions_in_protobuf(api, http) -> None:
+async def test_crds_can_be_created_in_protobuf(api, http) -> None:
     path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
     crd = definition(versions=[version(), version("v2", storage=False, served=False)])
     sent = encode(crd)

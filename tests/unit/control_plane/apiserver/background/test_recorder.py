@@ -77,7 +77,7 @@ def recorded(tmp_path: Path) -> Run:
     return run
 
 
-def test_every_change_with_who_made_it_at_either_server(recorded: Run) -> None:
+def test_changes_through_either_server_are_recorded_with_their_user(recorded: Run) -> None:
     async def body(it: Recorded) -> None:
         rule = {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}
         await entitled(it.api, "jane", rule)
@@ -101,7 +101,7 @@ def test_every_change_with_who_made_it_at_either_server(recorded: Run) -> None:
     recorded(body)
 
 
-def test_custom_resources_that_come_later_and_those_that_were_there(recorded: Run) -> None:
+def test_custom_resources_of_existing_and_new_crds_are_recorded(recorded: Run) -> None:
     async def body(it: Recorded) -> None:
         await it.start()
         await crd_cases.established(it.api, crd_cases.definition())
@@ -118,7 +118,7 @@ def test_custom_resources_that_come_later_and_those_that_were_there(recorded: Ru
     recorded(body)
 
 
-def test_refusals(recorded: Run) -> None:
+def test_rejected_requests_are_recorded(recorded: Run) -> None:
     async def body(it: Recorded) -> None:
         await it.start()
         await refused(it.api.client("jane").resource("", "v1", "secrets").list(namespace="default"))
@@ -162,7 +162,7 @@ def test_no_secret_reaches_the_disk(recorded: Run, tmp_path: Path, is_sealed: bo
     recorded(body, **({"encryption_provider_config": str(file)} if is_sealed else {}))
 
 
-def test_nothing_is_on_a_requests_way_before_and_after(recorded: Run) -> None:
+def test_request_hooks_are_installed_only_while_recording(recorded: Run) -> None:
     async def body(it: Recorded) -> None:
         parts = it.api.server.parts
         hooks = lambda: {parts.feeder.listener, parts.store.on_write, parts.pipeline.witness}  # noqa: E731

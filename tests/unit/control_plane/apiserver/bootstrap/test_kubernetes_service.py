@@ -36,7 +36,7 @@ class Shelf:
 
 
 @scene(virtual_time)
-async def test_a_server_whose_clock_is_off_is_as_alive_as_another() -> None:
+async def test_api_server_liveness_is_unaffected_by_clock_skew() -> None:
     parts: Any = SimpleNamespace(store=Shelf())
     keepers = {}
     for address, skew_s in ((ONE, 90.0), (TWO, 0.0)):
@@ -60,7 +60,7 @@ async def test_a_server_whose_clock_is_off_is_as_alive_as_another() -> None:
 
 
 @scene("with_api", advertise_address="10.77.2.1")
-async def test_the_kubernetes_service_names_the_living_servers(api):
+async def test_kubernetes_service_endpoints_list_the_live_api_servers(api):
     made = await services_of(api).get("kubernetes", namespace="default")
     assert made["spec"]["clusterIP"] == "10.96.0.1"
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
@@ -71,7 +71,7 @@ async def test_the_kubernetes_service_names_the_living_servers(api):
 
 
 @scene("with_api", advertise_address="10.77.2.1")
-async def test_the_last_server_takes_its_address_out_as_well(api):
+async def test_last_api_server_removes_its_endpoint_on_shutdown(api):
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
     async for _ in slices.watch(namespace="default"):
         break

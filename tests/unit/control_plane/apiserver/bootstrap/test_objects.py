@@ -8,7 +8,7 @@ from tests.unit.control_plane.apiserver.api_cases import claim
 
 
 @scene("with_api")
-async def test_a_cluster_starts_with_a_default_class(api) -> None:
+async def test_cluster_starts_with_a_default_storage_class(api) -> None:
     classes = api.client().resource("storage.k8s.io", "v1", "storageclasses")
     found = await classes.get("local-path")
     assert storage.is_default_class(found)
@@ -19,6 +19,6 @@ async def test_a_cluster_starts_with_a_default_class(api) -> None:
 
 
 @scene("with_api", local_path_storage=False)
-async def test_the_default_class_can_be_left_out(api) -> None:
+async def test_default_storage_class_can_be_disabled(api) -> None:
     classes = api.client().resource("storage.k8s.io", "v1", "storageclasses")
     assert (await classes.list()).items == []

@@ -11,7 +11,7 @@ from tests.unit.control_plane.apiserver.api_cases import bind, refused, register
 
 
 @scene("with_api")
-async def test_agents_of_the_first_release_go_on_reading_until_they_are_exchanged(api) -> None:
+async def test_first_release_kubelets_keep_read_access_until_upgraded(api) -> None:
     node, _ = await registered(api)
     admin = api.client()
     await rbac_objects.ensure(api.server.pipeline)
@@ -36,7 +36,7 @@ def test_a_controller_that_may_list_may_watch() -> None:
 
 
 @scene("with_api")
-async def test_the_roles_for_people_know_events_in_both_groups(api) -> None:
+async def test_view_and_edit_roles_cover_events_in_both_api_groups(api) -> None:
     for role in ("view", "edit"):
         await bind(api, role, role, name=role)
     await api.server.parts.feeder.consistent()

@@ -8,7 +8,7 @@ from tests.unit.control_plane.apiserver.api_cases import service, services_of
 
 
 @scene("with_api")
-async def test_a_lost_address_object_is_made_again_at_start(api) -> None:
+async def test_missing_ipaddress_is_recreated_at_startup(api) -> None:
     made = await services_of(api).create(service())
     name, store = made["spec"]["clusterIP"], api.server.parts.store
     key = f"/registry/networking.k8s.io/ipaddresses/{name}"
@@ -20,7 +20,7 @@ async def test_a_lost_address_object_is_made_again_at_start(api) -> None:
 
 
 @scene("with_api")
-async def test_a_default_range_that_is_not_the_configured_one_gets_an_event(api) -> None:
+async def test_default_servicecidr_that_differs_from_the_flag_gets_an_event(api) -> None:
     parts, key = api.server.parts, "/registry/networking.k8s.io/servicecidrs/kubernetes"
     ranges = api.client().servicecidrs
     other = {**await ranges.get("kubernetes"), "spec": {"cidrs": ["10.97.0.0/24"]}}
@@ -34,7 +34,7 @@ async def test_a_default_range_that_is_not_the_configured_one_gets_an_event(api)
 
 
 @scene("with_api", service_cidr=("10.96.0.0/16", "fd00:10:96::/112"))
-async def test_the_default_range_gains_the_family_that_the_server_was_given_since(api) -> None:
+async def test_default_servicecidr_gains_a_newly_configured_ip_family(api) -> None:
     parts, key = api.server.parts, "/registry/networking.k8s.io/servicecidrs/kubernetes"
     ranges = api.client().servicecidrs
     before = {**await ranges.get("kubernetes"), "spec": {"cidrs": ["10.96.0.0/16"]}}

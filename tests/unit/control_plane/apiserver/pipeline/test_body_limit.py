@@ -36,7 +36,7 @@ async def test_http_takes_a_body_up_to_the_limit(_api, http) -> None:
 
 
 @scene("with_api")
-async def test_an_object_over_grpc_is_no_larger(api) -> None:
+async def test_body_limit_applies_over_grpc(api) -> None:
     error = await refused(api.configmaps.create(config_map(a="x" * MAX_BODY_BYTES)), 413)
     assert error.message == "Request entity too large: limit is 3145728"
 

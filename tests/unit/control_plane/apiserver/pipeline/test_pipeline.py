@@ -23,7 +23,7 @@ async def may(api, user, **rule):
 
 
 @scene("with_api")
-async def test_what_is_made_has_the_name_that_was_judged(api) -> None:
+async def test_create_cannot_bypass_resource_names_authorization(api) -> None:
     await may(api, "alice", resources=["configmaps"], verbs=["create", "list"], resourceNames=["a"])
     maps = api.client("alice").resource("", "v1", "configmaps")
     await refused(maps.create(simple("ConfigMap", "b")))
@@ -37,7 +37,7 @@ async def test_what_is_made_has_the_name_that_was_judged(api) -> None:
 
 
 @scene("with_api")
-async def test_who_rules_a_namespace_makes_no_other(api) -> None:
+async def test_namespace_admin_cannot_create_another_namespace(api) -> None:
     rules = [{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}]
     await api.client().resource(RBAC, "v1", "roles").create(simple("Role", "all", RBAC, rules=rules))
     subject = {"kind": "User", "name": "alice", "apiGroup": RBAC}
@@ -52,7 +52,7 @@ async def test_who_rules_a_namespace_makes_no_other(api) -> None:
 
 
 @scene("with_api")
-async def test_a_node_makes_no_other_node(api) -> None:
+async def test_node_cannot_create_another_node(api) -> None:
     nodes = api.client("system:node:n1", "system:nodes").resource("", "v1", "nodes")
     other = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n2"}}
     await refused(nodes.create(other))
@@ -61,7 +61,7 @@ async def test_a_node_makes_no_other_node(api) -> None:
 
 
 @scene("with_api", kubelet_certificate="node.crt", kubelet_key="node.key")
-async def test_logs_and_commands_are_of_pods(api):
+async def test_grpc_log_and_exec_reject_targets_other_than_pods(api):
     """Whatever else a target names would be in the audit log in the pod's place."""
     await api.account()
     await api.pods.create(pod())
@@ -74,7 +74,7 @@ async def test_logs_and_commands_are_of_pods(api):
 
 @pytest.mark.parametrize("key", ["impersonate-user", "impersonate-group", "impersonate-extra-a"])
 @scene("with_api", kubelet_certificate="node.crt", kubelet_key="node.key")
-async def test_nobody_is_impersonated_over_grpc_without_a_word(api, *, key):
+async def test_impersonation_over_grpc_is_rejected(api, *, key):
     """Metadata of a call has one value a key, so that groups would get lost: it is refused."""
     identity = api.authority.issue("kubernetes-admin", organizations=("system:masters",))
     tls = Tls(api.authority.certificate, identity.certificate, identity.key)
@@ -96,7 +96,7 @@ async def test_nobody_is_impersonated_over_grpc_without_a_word(api, *, key):
 
 
 @scene("with_rest")
-async def test_who_may_not_ask_is_told_that_first(api, http) -> None:
+async def test_forbidden_takes_precedence_over_other_request_errors(api, http) -> None:
     alice = await api.http_of("alice")
     for method, path in (
         ("GET", "/apis/nope.example.com/v1/foos"),

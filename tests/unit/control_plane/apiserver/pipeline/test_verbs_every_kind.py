@@ -73,7 +73,7 @@ STATUSES = {
 
 @pytest.mark.parametrize("plural", sorted(KINDS.keys() - {"flowschemas"}))
 @scene("with_api")
-async def test_every_verb(api, *, plural) -> None:
+async def test_passive_kinds_support_every_verb(api, *, plural) -> None:
     """Of FlowSchemas the server writes the status, too: see test_flows.py."""
     first = KINDS[plural]("a")
     group, _, version = first["apiVersion"].partition("/")
@@ -119,7 +119,7 @@ TOLD = {"flowschemas", "prioritylevelconfigurations", "servicecidrs", "csistorag
 
 
 @scene("with_rest")
-async def test_what_a_deletion_answers(_api, http) -> None:
+async def test_delete_returns_a_status_or_the_object_depending_on_the_kind(_api, http) -> None:
     for plural, make in KINDS.items():
         obj = make("gone")
         space = f"/namespaces/{obj['metadata']['namespace']}" if "namespace" in obj["metadata"] else ""
@@ -130,7 +130,7 @@ async def test_what_a_deletion_answers(_api, http) -> None:
 
 
 @scene("with_rest")
-async def test_discovery_lists_them_with_status(_api, http) -> None:
+async def test_discovery_lists_each_kind_with_its_verbs_and_status_subresource(_api, http) -> None:
     for plural, make in KINDS.items():
         group_version = make("x")["apiVersion"]
         _, listed = await http.call("GET", f"/apis/{group_version}")
@@ -156,7 +156,7 @@ async def test_pods_with_devices_and_csi_volumes_are_taken_without_a_warning(api
 
 
 @scene("with_api")
-async def test_what_upstream_starts_with_is_there_and_what_is_mandatory_stays(api) -> None:
+async def test_default_flow_control_objects_exist_and_mandatory_ones_are_fixed(api) -> None:
     client = api.client()
     levels = {meta.name(item): item for item in (await client.prioritylevelconfigurations.list()).items}
     schemas = {meta.name(item): item for item in (await client.flowschemas.list()).items}
@@ -184,7 +184,7 @@ async def test_an_expression_that_selects_devices_must_compile(api) -> None:
 
 
 @scene("with_api")
-async def test_a_taint_of_a_device_gets_its_time(api) -> None:
+async def test_device_taint_time_added_is_defaulted(api) -> None:
     slices = api.client().resourceslices
     one = KINDS["resourceslices"]("x")
     one["spec"]["devices"] = [{"name": "d", "taints": [{"key": "k", "effect": "NoSchedule"}]}]
@@ -194,7 +194,7 @@ async def test_a_taint_of_a_device_gets_its_time(api) -> None:
 
 
 @scene("with_rest")
-async def test_objects_without_anything_in_them_are_never_the_servers_fault(api, http) -> None:
+async def test_empty_objects_never_cause_a_server_error(api, http) -> None:
     await api.account()
     tried = 0
     for served in api.server.parts.resources.all():
@@ -216,7 +216,7 @@ async def test_objects_without_anything_in_them_are_never_the_servers_fault(api,
 
 
 @scene("with_rest")
-async def test_what_is_only_answered_has_no_table(_api, http) -> None:
+async def test_review_kinds_reject_table_output_with_406(_api, http) -> None:
     accept = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
     spec = {"resourceAttributes": {"verb": "get", "resource": "pods"}}
     path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
@@ -228,7 +228,7 @@ async def test_what_is_only_answered_has_no_table(_api, http) -> None:
 
 
 @scene("with_api")
-async def test_a_json_patch_may_add_to_structs_that_nobody_set(api) -> None:
+async def test_json_patch_may_add_to_unset_struct_fields(api) -> None:
     client = api.client()
     await client.resourceclaims.create(KINDS["resourceclaims"]("x"))
     add = [{"op": "add", "path": "/status/allocation", "value": {}}]
@@ -249,7 +249,7 @@ async def test_a_json_patch_may_add_to_structs_that_nobody_set(api) -> None:
 
 
 @scene("with_api")
-async def test_a_template_says_that_it_asks_for_nothing(api) -> None:
+async def test_empty_claim_template_is_returned_with_empty_structs(api) -> None:
     """As Go writes structs, which it cannot leave out."""
     template = made("resource.k8s.io/v1", "ResourceClaimTemplate", "x", True, spec={})
     created = await api.client().resourceclaimtemplates.create(template)
@@ -257,7 +257,7 @@ async def test_a_template_says_that_it_asks_for_nothing(api) -> None:
 
 
 @scene("with_api")
-async def test_a_value_of_a_wrong_type_is_named_as_go_has_it(api) -> None:
+async def test_wrong_type_error_names_the_go_struct_field(api) -> None:
     wrong = made("resource.k8s.io/v1", "DeviceClass", "x", spec={"config": [{"opaque": {"driver": True}}]})
     with pytest.raises(ApiError) as caught:
         await api.client().deviceclasses.create(wrong)

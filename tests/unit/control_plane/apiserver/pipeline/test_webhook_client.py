@@ -35,7 +35,7 @@ async def failure(client, config, timeout_s=2.0, **options):
 
 
 @scene("with_api")
-async def test_a_service_is_dialled_at_its_endpoints_and_the_connection_is_kept(api, *, tmp_path) -> None:
+async def test_service_is_dialed_at_its_endpoints_and_the_connection_is_reused(api, *, tmp_path) -> None:
     async with https_server(tmp_path, lambda heard: {"heard": heard.json}) as server:
         await serve_as(api, server)
         client, http = client_of(api)
@@ -52,7 +52,7 @@ async def test_a_service_is_dialled_at_its_endpoints_and_the_connection_is_kept(
 
 
 @scene("with_api")
-async def test_many_at_once_each_get_their_own_answer(api, *, tmp_path) -> None:
+async def test_concurrent_calls_each_get_their_own_response(api, *, tmp_path) -> None:
     async def slowly(heard):
         await asyncio.sleep(0.02)
         return heard.json
@@ -68,7 +68,7 @@ async def test_many_at_once_each_get_their_own_answer(api, *, tmp_path) -> None:
 
 
 @scene("with_api")
-async def test_a_url_is_asked_as_it_is(api, *, tmp_path) -> None:
+async def test_url_client_config_is_called_directly(api, *, tmp_path) -> None:
     async with https_server(tmp_path, lambda heard: {"path": heard.path}, names=["127.0.0.1"]) as server:
         client, http = client_of(api)
         config = {"url": f"https://127.0.0.1:{server.port}/x", "caBundle": server.bundle}
@@ -87,7 +87,7 @@ def test_paths_are_cleaned_as_upstream_cleans_them(written: str, asked: str) -> 
 
 
 @scene("with_api")
-async def test_who_cannot_prove_to_be_the_service_is_not_asked(api, *, tmp_path) -> None:
+async def test_untrusted_server_certificate_fails_before_sending_the_request(api, *, tmp_path) -> None:
     async with https_server(tmp_path, names=["other.default.svc"]) as server:
         await serve_as(api, server)
         client, _ = client_of(api)
@@ -104,7 +104,7 @@ async def test_who_cannot_prove_to_be_the_service_is_not_asked(api, *, tmp_path)
 
 
 @scene("with_api")
-async def test_services_that_lead_nowhere_are_named(api, *, tmp_path) -> None:
+async def test_missing_service_endpoints_or_port_are_named_in_the_error(api, *, tmp_path) -> None:
     async with https_server(tmp_path) as server:
         await serve_as(api, server, "empty", addresses=())
         client, _ = client_of(api)
@@ -116,7 +116,7 @@ async def test_services_that_lead_nowhere_are_named(api, *, tmp_path) -> None:
 
 
 @scene("with_api")
-async def test_an_endpoint_that_refuses_is_passed_over(api, *, tmp_path) -> None:
+async def test_endpoint_refusing_connections_is_skipped(api, *, tmp_path) -> None:
     async with https_server(tmp_path, lambda heard: {"n": heard.json["n"]}) as server:
         await serve_as(api, server, addresses=("192.0.2.2", "192.0.2.1"))
         client, http = client_of(api)
@@ -128,7 +128,7 @@ async def test_an_endpoint_that_refuses_is_passed_over(api, *, tmp_path) -> None
 
 
 @scene("with_api")
-async def test_a_kept_connection_that_the_server_closed_costs_nothing(api, *, tmp_path) -> None:
+async def test_idle_connection_closed_by_the_server_is_replaced_transparently(api, *, tmp_path) -> None:
     ok = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
     async with https_server(tmp_path, lambda heard: ok) as server:
         await serve_as(api, server)
@@ -164,7 +164,7 @@ GARBAGE = {
 
 @pytest.mark.parametrize("answer", GARBAGE, ids=range(len(GARBAGE)))
 @scene("with_api")
-async def test_garbage_is_an_error_that_says_so(api, *, tmp_path, answer) -> None:
+async def test_malformed_response_is_a_descriptive_error(api, *, tmp_path, answer) -> None:
     async with https_server(tmp_path, lambda heard: answer) as server:
         await serve_as(api, server)
         client, http = client_of(api)
@@ -173,7 +173,7 @@ async def test_garbage_is_an_error_that_says_so(api, *, tmp_path, answer) -> Non
 
 
 @scene("with_api")
-async def test_a_slow_server_costs_no_more_than_the_time_out(api, *, tmp_path) -> None:
+async def test_slow_server_fails_at_the_timeout(api, *, tmp_path) -> None:
     async def never(heard):
         await asyncio.sleep(60)
 

@@ -6,7 +6,7 @@ from tests.scene import scene
 
 
 @scene("with_rest")
-async def test_discovery_in_both_forms_agrees(api, http) -> None:
+async def test_legacy_and_aggregated_discovery_agree(api, http) -> None:
     _, plain = await http.call("GET", "/api/v1")
     pods = [item for item in plain["resources"] if item["name"].startswith("pods")]
     eviction = next(item for item in pods if item["name"] == "pods/eviction")

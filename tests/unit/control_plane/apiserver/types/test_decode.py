@@ -51,7 +51,7 @@ def test_malformed_json(body: bytes, problem: str) -> None:
     )
 
 
-def test_a_body_that_is_no_object() -> None:
+def test_non_object_body_is_rejected() -> None:
     assert "cannot unmarshal array into Go value" in _refusal(b"[1]").message
     assert "Object 'Kind' is missing in 'null'" in _refusal(b"null").message
 
@@ -126,7 +126,7 @@ TEXT = 'apiVersion: v1\nkind: ConfigMap\ndata:\n  a: "é"\n'
     ],
     ids=["line ends of Windows", "tabs between words", "byte-order mark", "UTF-16", "UTF-16, high byte first"],
 )
-def test_yaml_as_editors_save_it(media: str, body: bytes) -> None:
+def test_yaml_is_decoded_in_common_editor_encodings(media: str, body: bytes) -> None:
     assert decode(body, media, expected="ConfigMap").obj == {
         "apiVersion": "v1",
         "kind": "ConfigMap",
@@ -134,14 +134,14 @@ def test_yaml_as_editors_save_it(media: str, body: bytes) -> None:
     }
 
 
-def test_what_editors_save_otherwise_is_named() -> None:
+def test_tab_indented_yaml_and_json_with_a_bom_get_clear_errors() -> None:
     indented = _refusal(TEXT.replace("  ", "\t").encode(), "application/yaml").message
     assert "yaml: line 4: found character that cannot start any token" in indented
     marked = _refusal(b'\xef\xbb\xbf{"kind":"ConfigMap"}', "application/json").message
     assert "invalid character '\\ufeff' looking for beginning of value" in marked
 
 
-def test_repeated_keys_in_yaml_are_told_by_the_lines_of_their_values() -> None:
+def test_duplicate_yaml_keys_are_reported_with_line_numbers() -> None:
     body = b"b: 1\na:\n  x: 1\na:\n  x: 1\n  x: 2\nz:\n  1\nz:\n  2\n"
     found = decode(body, "application/yaml")
     inner, outer, last = (
@@ -156,7 +156,7 @@ def test_repeated_keys_in_yaml_are_told_by_the_lines_of_their_values() -> None:
     assert list(found.obj) == ["a", "b", "z"], "unknown fields are named in this order"
 
 
-def test_yaml_faults() -> None:
+def test_malformed_yaml_and_alias_bombs_are_rejected() -> None:
     assert "line 1: mapping values are not allowed" in _refusal(b"a: b: c", "application/yaml").message
     assert "unknown anchor 'x'" in _refusal(b"a: *x", "application/yaml").message
     assert "scalar" in _refusal(b"{? [a] : b}", "application/yaml").message
@@ -201,7 +201,7 @@ def test_no_duplicates_are_seen_where_there_are_none(value: dict[str, object]) -
     assert decode(json.dumps(value).encode(), "").duplicates == []
 
 
-def test_repeated_fields_are_named_within_bounds():
+def test_duplicate_field_reports_are_bounded():
     fields = ",".join(f'"{index}": 1' for index in range(MANY))
     body = f'{{"{LONG}": {{{fields}, {fields}}}}}'.encode()
     found = bodies.duplicate_fields(body, json.loads(body))

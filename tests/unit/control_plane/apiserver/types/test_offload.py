@@ -29,7 +29,7 @@ def bad_map(data=None, **rest):
 
 
 @scene(real_time)
-async def test_nobody_waits_for_another_callers_pieces() -> None:
+async def test_one_callers_long_jobs_do_not_block_other_callers() -> None:
     is_free = threading.Event()
     endless = [ask("jane", is_free.wait) for _ in range(50)]
     for size in (0, offload.LARGE_BYTES, offload.HUGE_BYTES):
@@ -52,7 +52,7 @@ def test_callers_take_turns_and_each_ones_oldest_request_comes_first():
 
 
 @scene(real_time)
-async def test_what_is_given_up_before_its_turn_is_not_done() -> None:
+async def test_job_cancelled_while_queued_is_not_run() -> None:
     is_free, done = threading.Event(), []
     first = ask("jane", is_free.wait)
     second, third = (ask("jane", lambda number=number: done.append(number)) for number in (2, 3))
@@ -65,7 +65,7 @@ async def test_what_is_given_up_before_its_turn_is_not_done() -> None:
 
 
 @scene(real_time)
-async def test_what_work_raises_is_its_callers() -> None:
+async def test_job_exception_reaches_only_its_caller() -> None:
     def fail():
         raise ValueError("of this piece")
 
@@ -75,7 +75,7 @@ async def test_what_work_raises_is_its_callers() -> None:
 
 
 @pytest.mark.parametrize("size", [0, offload.LARGE_BYTES])
-def test_large_objects_are_checked_beside_the_event_loop(with_api, monkeypatch, size):
+def test_large_objects_are_validated_off_the_event_loop(with_api, monkeypatch, size):
     threads = []
     check = metadata.validate
 

@@ -49,7 +49,7 @@ def _empty_lists(node: Any, at: str = "") -> list[str]:
 
 
 @pytest.mark.parametrize("path", [*PATHS, "api", "apis", "apis/apps", "version"])
-def test_v3_documents_refer_only_to_what_they_have(path: str) -> None:
+def test_v3_documents_have_no_dangling_references(path: str) -> None:
     body, _ = OPENAPI.v3_group(path)
     document = orjson.loads(body)
     schemas = document["components"]["schemas"]
@@ -59,7 +59,7 @@ def test_v3_documents_refer_only_to_what_they_have(path: str) -> None:
     assert _empty_lists(document["paths"]) == [], "kube-openapi would not read what it writes of them"
 
 
-def test_patch_operations_say_what_kubectl_looks_for() -> None:
+def test_patch_operations_declare_the_parameters_kubectl_looks_for() -> None:
     for group, version in group_versions(ALL):
         document = orjson.loads(OPENAPI.v3_group(group_path(group, version))[0])
         patched = {
@@ -137,7 +137,7 @@ def swagger() -> dict[str, Any]:
         ),
     ],
 )
-def test_generators_make_upstreams_methods(swagger, path, method, tag, identity, codes, result) -> None:
+def test_operation_ids_tags_and_responses_match_upstream(swagger, path, method, tag, identity, codes, result) -> None:
     operation = swagger["paths"][path][method]
     assert (operation["tags"], operation["operationId"]) == ([tag], identity)
     assert list(operation["responses"]) == [*codes.split(), "401"]
@@ -145,7 +145,7 @@ def test_generators_make_upstreams_methods(swagger, path, method, tag, identity,
         assert ".".join(operation["responses"][code]["schema"].get("$ref", "").split(".")[-2:]) == result
 
 
-def test_generators_make_upstreams_arguments_in_their_order(swagger) -> None:
+def test_operation_parameters_are_in_upstream_order(swagger) -> None:
     item = swagger["paths"][PODS + "/{name}"]
     names = [each["name"] for each in (*item["parameters"], *item["patch"]["parameters"])]
     assert names == ["name", "namespace", "pretty", "body", "dryRun", "fieldManager", "fieldValidation", "force"]
@@ -161,7 +161,7 @@ def _fields(definitions: dict[str, Any], keyword: str) -> dict[str, Any]:
     }
 
 
-def test_every_field_of_the_tables_is_in_the_documents(swagger) -> None:
+def test_enums_and_defaults_are_published(swagger) -> None:
     assert _fields(swagger["definitions"], "enum") == field_values.ENUMS
     assert _fields(swagger["definitions"], "default") == {}
     schemas = {}
@@ -172,7 +172,7 @@ def test_every_field_of_the_tables_is_in_the_documents(swagger) -> None:
     assert _fields(schemas, "enum")["PodSpec.restartPolicy"] == ["Always", "Never", "OnFailure"]
 
 
-def test_schemas_are_real() -> None:
+def test_pod_schema_has_references_descriptions_and_gvk() -> None:
     schemas = orjson.loads(OPENAPI.v3_group("api/v1")[0])["components"]["schemas"]
     containers = schemas["io.k8s.api.core.v1.PodSpec"]["properties"]["containers"]
     assert containers["x-kubernetes-patch-merge-key"] == "name"
@@ -183,13 +183,13 @@ def test_schemas_are_real() -> None:
     assert pod["x-kubernetes-group-version-kind"] == [{"group": "", "kind": "Pod", "version": "v1"}]
 
 
-def test_v2_refers_only_to_what_it_has() -> None:
+def test_v2_document_has_no_dangling_references() -> None:
     document = orjson.loads(OPENAPI.v2_json())
     assert {name.rpartition("/")[2] for name in _references(document)} <= document["definitions"].keys()
     assert "patch" in document["paths"]["/api/v1/namespaces/{namespace}/pods/{name}"]
 
 
-def test_hashes_follow_the_kinds() -> None:
+def test_document_hashes_change_with_the_served_kinds() -> None:
     fewer = OpenApi(ALL[1:], CATALOG)
     assert fewer.v3_group("api/v1")[1] != OPENAPI.v3_group("api/v1")[1]
     assert OpenApi(ALL, CATALOG).v3_root() == OPENAPI.v3_root()
@@ -282,7 +282,7 @@ def _kubectls() -> list[str]:
 
 
 @pytest.mark.parametrize("program", _kubectls() or [""], ids=lambda path: Path(path).name or "none")
-def test_kubectl_reads_them(program: str, tmp_path: Path) -> None:
+def test_kubectl_explain_and_dry_run_work_with_the_documents(program: str, tmp_path: Path) -> None:
     if not program:
         pytest.skip("kubectl is not installed")
     deployment = {

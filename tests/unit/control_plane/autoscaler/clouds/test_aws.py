@@ -16,7 +16,7 @@ def scaler(amazon: Aws, tmp_path: Path) -> Scaler:
     return Scaler(amazon, tmp_path)
 
 
-def test_an_empty_group_is_known_by_its_instance_type_and_tags(amazon: Aws, scaler: Scaler) -> None:
+def test_empty_group_template_comes_from_its_instance_type_and_tags(amazon: Aws, scaler: Scaler) -> None:
     hints = {
         "label/example.com/team": "ml",
         "taint/dedicated": "true:NoSchedule",
@@ -38,7 +38,7 @@ def mixed(name: str, *overrides: dict) -> dict:
     return {"LaunchTemplate": template}
 
 
-def test_the_instance_type_is_found_wherever_it_is_written(amazon: Aws, scaler: Scaler) -> None:
+def test_instance_type_is_read_from_every_kind_of_launch_source(amazon: Aws, scaler: Scaler) -> None:
     amazon.scaling.create_launch_configuration(
         LaunchConfigurationName="old", ImageId="ami-12345678", InstanceType="m5.xlarge"
     )
@@ -55,7 +55,7 @@ def test_the_instance_type_is_found_wherever_it_is_written(amazon: Aws, scaler: 
     assert cpus == {"old": "4", "mix": "8", "plain": "2", "any": "16"}
 
 
-def test_a_group_that_cannot_be_scaled_is_told_and_holds_up_no_other(amazon: Aws, tmp_path: Path) -> None:
+def test_unscalable_group_is_reported_and_does_not_block_others(amazon: Aws, tmp_path: Path) -> None:
     amazon.add("heavy", MixedInstancesPolicy=mixed("heavy", {"InstanceType": "m5.large", "WeightedCapacity": "2"}))
     amazon.add("typo", tags={**OURS, f"{HINT}taint/dedicated": "true"})
     amazon.add("held")
@@ -75,7 +75,7 @@ def test_a_group_that_cannot_be_scaled_is_told_and_holds_up_no_other(amazon: Aws
         scaler.increase("heavy", 1)
 
 
-def test_an_old_failure_says_nothing_about_a_new_launch(amazon: Aws, scaler: Scaler) -> None:
+def test_old_launch_failure_is_not_attributed_to_a_new_launch(amazon: Aws, scaler: Scaler) -> None:
     amazon.add("pool")
     amazon.launch_error = "The security group 'sg-1' does not exist."
     scaler.increase("pool", 1)
@@ -89,7 +89,7 @@ def test_an_old_failure_says_nothing_about_a_new_launch(amazon: Aws, scaler: Sca
     assert amazon.target("pool") == 0
 
 
-def test_a_failed_launch_that_came_after_all_is_not_taken_back(amazon: Aws, scaler: Scaler) -> None:
+def test_failed_launch_that_succeeded_later_is_not_rolled_back(amazon: Aws, scaler: Scaler) -> None:
     amazon.add("pool")
     amazon.run_out("machines")
     scaler.increase("pool", 1)
@@ -159,9 +159,7 @@ def test_only_a_terminated_instance_is_gone(amazon: Aws, scaler: Scaler, state: 
     assert scaler.is_gone(instance.provider_id) == (state == "terminated")
 
 
-def test_missing_credentials_are_looked_for_again(
-    amazon: Aws, scaler: Scaler, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_missing_credentials_are_retried(amazon: Aws, scaler: Scaler, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as without:
         without.delenv("AWS_ACCESS_KEY_ID")
         with pytest.raises(ProviderError, match="no credentials for AWS: give this machine a role"):

@@ -17,7 +17,7 @@ def scaler(microsoft: Azure, tmp_path: Path) -> Scaler:
     return Scaler(microsoft, tmp_path)
 
 
-def test_an_empty_set_is_known_by_its_size_and_tags(microsoft: Azure, scaler: Scaler) -> None:
+def test_empty_scale_set_template_comes_from_its_vm_size_and_tags(microsoft: Azure, scaler: Scaler) -> None:
     hints = {
         "label_example.com_cost~2centre": "ml",
         "taint_example.com_dedicated": ":NoExecute",
@@ -36,7 +36,7 @@ def test_an_empty_set_is_known_by_its_size_and_tags(microsoft: Azure, scaler: Sc
     assert group.options == GroupOptions(scale_down_unready_time=300.0)
 
 
-def test_sizes_of_the_flag_hold_where_a_set_has_no_such_tags(microsoft: Azure, tmp_path: Path) -> None:
+def test_flag_size_limits_apply_to_scale_sets_without_size_tags(microsoft: Azure, tmp_path: Path) -> None:
     microsoft.add("tagged", tags=OURS)
     microsoft.add("bare", 1, tags={"cluster": "shop"})
     offer = Scaler(microsoft, tmp_path, node_group_auto_discovery=("label:cluster=shop,min=1,max=9",)).look()
@@ -44,7 +44,7 @@ def test_sizes_of_the_flag_hold_where_a_set_has_no_such_tags(microsoft: Azure, t
     assert sizes == {"tagged": (0, 5), "bare": (1, 9)}
 
 
-def test_a_set_that_cannot_be_scaled_is_told(microsoft: Azure, scaler: Scaler) -> None:
+def test_unscalable_scale_set_is_reported(microsoft: Azure, scaler: Scaler) -> None:
     microsoft.add("flexible", orchestrationMode="Flexible")
     microsoft.add("eager", overprovision=True)
     microsoft.add("bare", tags={"cluster": "shop"})
@@ -57,7 +57,7 @@ def test_a_set_that_cannot_be_scaled_is_told(microsoft: Azure, scaler: Scaler) -
     }
 
 
-def test_growth_that_fails_without_a_machine_is_told_once(microsoft: Azure, scaler: Scaler) -> None:
+def test_scale_up_that_fails_without_a_vm_is_reported_once(microsoft: Azure, scaler: Scaler) -> None:
     microsoft.add("pool", 1)
     microsoft.operation_error = "ZonalAllocationFailed"
     scaler.increase("pool", 1)
@@ -75,7 +75,7 @@ def test_growth_that_fails_without_a_machine_is_told_once(microsoft: Azure, scal
     assert [item.name for item in scaler.instances("pool")] == microsoft.machines() == ["pool_0"]
 
 
-def test_only_a_spot_machine_that_is_deallocated_is_given_up(microsoft: Azure, scaler: Scaler) -> None:
+def test_only_deallocated_spot_vms_are_reported_as_evicted(microsoft: Azure, scaler: Scaler) -> None:
     microsoft.add("spot", 1, priority="Spot")
     microsoft.add("parked", 1)
     for name in microsoft.machines():

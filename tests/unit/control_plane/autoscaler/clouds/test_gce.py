@@ -23,7 +23,7 @@ def scaler(google: Gce, tmp_path: Path) -> Scaler:
     return Scaler(google, tmp_path)
 
 
-def test_an_empty_group_is_known_by_its_template(google: Gce, scaler: Scaler) -> None:
+def test_empty_group_template_comes_from_its_instance_template(google: Gce, scaler: Scaler) -> None:
     regional = f"{BASE}/regions/europe-west1/instanceTemplates/pool"
     google.add("pool", kube_env=KUBE_ENV, kind="t2a-standard-4", instanceTemplate=regional)
     google.templates["pool"]["guestAccelerators"] = [{"acceleratorType": "nvidia-l4", "acceleratorCount": 2}]
@@ -50,7 +50,7 @@ def test_a_group_is_named_by_upstreams_url(google: Gce, tmp_path: Path) -> None:
     )
 
 
-def test_a_group_that_cannot_be_scaled_is_told(google: Gce, scaler: Scaler) -> None:
+def test_unscalable_group_is_reported(google: Gce, scaler: Scaler) -> None:
     google.add("pool-wide", region="europe-west1")
     google.add("pool-taken", status={"autoscaler": f"{BASE}/zones/{ZONE}/autoscalers/own"})
     google.add("pool-typo", kube_env="NODE_LABELS: team")

@@ -24,7 +24,7 @@ def scaler(cloud: Any, tmp_path: Path) -> Scaler:
     return Scaler(cloud, tmp_path)
 
 
-def test_a_group_grows_and_loses_the_machines_that_are_named(cloud: Any, scaler: Scaler) -> None:
+def test_group_scales_up_and_deletes_the_named_instances(cloud: Any, scaler: Scaler) -> None:
     scaler.increase("pool", 2)
     names = [item.name for item in scaler.instances("pool")]
     assert sorted(names) == sorted(cloud.machines()) and len(names) == 3
@@ -44,7 +44,7 @@ def test_groups_are_found_on_every_page(cloud: Any, scaler: Scaler) -> None:
     assert not offer.problems
 
 
-def test_named_groups_have_the_sizes_of_the_flag(cloud: Any, scaler: Scaler, tmp_path: Path) -> None:
+def test_named_groups_take_their_size_limits_from_the_nodes_flag(cloud: Any, scaler: Scaler, tmp_path: Path) -> None:
     named = Scaler(cloud, tmp_path, nodes=(f"1:2:{scaler.prefix}pool", f"0:2:{scaler.prefix}absent"))
     assert (named.group("pool").min_size, named.group("pool").max_size, named.problem("pool")) == (1, 2, "")
     assert named.problem("absent").startswith("there is no such group in ")
@@ -55,14 +55,14 @@ def test_named_groups_have_the_sizes_of_the_flag(cloud: Any, scaler: Scaler, tmp
     assert cloud.target("pool") == len(cloud.machines()) == 1
 
 
-def test_a_change_builds_on_what_others_did_since_the_last_look(cloud: Any, scaler: Scaler) -> None:
+def test_scale_up_starts_from_the_current_target_not_the_cached_one(cloud: Any, scaler: Scaler) -> None:
     scaler.look()
     cloud.set_target("pool", 3)
     scaler.increase("pool", 1)
     assert cloud.target("pool") == 4
 
 
-def test_no_machine_ends_that_was_not_named_or_is_of_another_group(cloud: Any, scaler: Scaler) -> None:
+def test_foreign_or_unnamed_instances_are_never_deleted(cloud: Any, scaler: Scaler) -> None:
     cloud.add("pool-b", 1)
     with pytest.raises(ProviderError, match="not in node group"):
         scaler.delete("pool", scaler.instances("pool-b")[0].name)
@@ -71,7 +71,7 @@ def test_no_machine_ends_that_was_not_named_or_is_of_another_group(cloud: Any, s
     assert len(cloud.machines()) == 2
 
 
-def test_a_launch_that_fails_is_told_and_can_be_given_up(cloud: Any, scaler: Scaler) -> None:
+def test_failed_launch_is_reported_and_can_be_deleted(cloud: Any, scaler: Scaler) -> None:
     working = cloud.machines()
     cloud.run_out("machines")
     scaler.increase("pool", 2)
@@ -83,7 +83,7 @@ def test_a_launch_that_fails_is_told_and_can_be_given_up(cloud: Any, scaler: Sca
     assert not [item for item in scaler.instances("pool") if item.error_class]
 
 
-def test_a_quota_is_told_at_once_or_by_the_instance(cloud: Any, scaler: Scaler) -> None:
+def test_exceeded_quota_is_reported_by_the_call_or_the_instance(cloud: Any, scaler: Scaler) -> None:
     cloud.run_out("quota")
     try:
         scaler.increase("pool", 1)
@@ -93,7 +93,7 @@ def test_a_quota_is_told_at_once_or_by_the_instance(cloud: Any, scaler: Scaler) 
         assert [item.error_class for item in scaler.instances("pool")] == [None, ErrorClass.QUOTA_EXCEEDED]
 
 
-def test_throttling_is_no_fault_of_a_group_and_a_refusal_is_no_throttling(cloud: Any, scaler: Scaler) -> None:
+def test_throttling_is_reported_as_busy_and_access_denied_is_not(cloud: Any, scaler: Scaler) -> None:
     for happen, is_busy, words in ((cloud.throttle, True, "(?i)rate|many"), (cloud.deny, False, "authoriz|permiss")):
         happen()
         for ask in (scaler.look, lambda: scaler.increase("pool", 1)):
@@ -104,7 +104,7 @@ def test_throttling_is_no_fault_of_a_group_and_a_refusal_is_no_throttling(cloud:
     assert scaler.group("pool").target_size == 1
 
 
-def test_a_quiet_cloud_is_asked_once_a_minute(cloud: Any, scaler: Scaler) -> None:
+def test_idle_cloud_is_polled_once_a_minute(cloud: Any, scaler: Scaler) -> None:
     scaler.look()
     asked = len(cloud.requests)
     cloud.set_target("pool", 2)
@@ -116,7 +116,7 @@ def test_a_quiet_cloud_is_asked_once_a_minute(cloud: Any, scaler: Scaler) -> Non
     assert [group.target_size for group in scaler.look(after_s=0).groups.values()] == [3]
 
 
-def test_a_machine_knows_itself_as_the_autoscaler_does_until_it_vanishes(cloud: Any, scaler: Scaler) -> None:
+def test_instance_metadata_identity_matches_the_provider_until_it_is_gone(cloud: Any, scaler: Scaler) -> None:
     [instance] = scaler.instances("pool")
     with served(cloud.metadata(instance.name)) as url:
         metadata = instance_metadata.service(type(cloud).__name__.lower(), StreamHttp(), url)
@@ -134,7 +134,7 @@ def test_a_machine_knows_itself_as_the_autoscaler_does_until_it_vanishes(cloud: 
     assert not any(map(scaler.is_gone, elsewhere))
 
 
-def test_the_event_loop_goes_on_while_a_cloud_takes_its_time(google: Gce, tmp_path: Path) -> None:
+def test_slow_cloud_call_does_not_block_the_event_loop(google: Gce, tmp_path: Path) -> None:
     asked, released = threading.Event(), threading.Event()
 
     def slowly(request: Any) -> Any:
@@ -152,7 +152,7 @@ def test_the_event_loop_goes_on_while_a_cloud_takes_its_time(google: Gce, tmp_pa
         asyncio.run(look(Scaler(google, tmp_path)))
 
 
-def test_a_cloud_that_is_away_or_talks_nonsense_is_an_error_like_any_other(cloud: Any, tmp_path: Path) -> None:
+def test_unreachable_cloud_or_garbage_response_is_a_provider_error(cloud: Any, tmp_path: Path) -> None:
     own = cloud.config()
     with served(lambda _: Response("<html>Sign in to this network")) as url:
         cloud.config = lambda: {**own, "endpoint": url}

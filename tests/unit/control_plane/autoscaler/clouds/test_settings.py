@@ -25,7 +25,7 @@ def config(folder: Path, cloud: str, content: bytes, **flags: Any) -> Config:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_values_stay_as_they_are_written(tmp_path: Path, encoding: str) -> None:
+def test_cloud_config_values_are_read_as_literal_strings(tmp_path: Path, encoding: str) -> None:
     text = "region: eu-west-1\r\nenvironment:\r\n  AWS_A: true\r\n  AWS_B: 0123\r\n"
     found = settings.load(config(tmp_path, "aws", text.encode(encoding)), "aws", ("region",))
     assert (found["region"], os.environ["AWS_A"], os.environ["AWS_B"]) == ("eu-west-1", "true", "0123")
@@ -45,7 +45,7 @@ def test_values_stay_as_they_are_written(tmp_path: Path, encoding: str) -> None:
         ("azure", '{"subscriptionId": "1"}', "needs a --cloud-config with subscriptionId and resourceGroup"),
     ],
 )
-def test_a_wrong_file_is_told(tmp_path: Path, cloud: str, content: str, told: str) -> None:
+def test_invalid_cloud_config_is_rejected(tmp_path: Path, cloud: str, content: str, told: str) -> None:
     with pytest.raises(ValueError, match=told):
         open_provider(config(tmp_path, cloud, content.encode()), real_host())
 
@@ -63,12 +63,12 @@ def test_a_wrong_file_is_told(tmp_path: Path, cloud: str, content: str, told: st
         ("azure", "label:a=b,min=-1", "min must be a number of machines"),
     ],
 )
-def test_a_wrong_discovery_is_told(tmp_path: Path, cloud: str, spec: str, told: str) -> None:
+def test_invalid_auto_discovery_spec_is_rejected(tmp_path: Path, cloud: str, spec: str, told: str) -> None:
     with pytest.raises(ValueError, match=told):
         open_provider(config(tmp_path, cloud, GOOD[cloud].encode(), node_group_auto_discovery=(spec,)), real_host())
 
 
-def test_groups_must_be_asked_for(tmp_path: Path) -> None:
+def test_valid_nodes_or_auto_discovery_flag_is_required(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="needs --nodes or --node-group-auto-discovery"):
         open_provider(config(tmp_path, "aws", b"region: x", nodes=()), real_host())
     with pytest.raises(ValueError, match="ZONE/NAME or the URL of a zonal group of shop-1"):
@@ -79,7 +79,7 @@ def test_groups_must_be_asked_for(tmp_path: Path) -> None:
     ("cloud", "module", "extra"),
     [("aws", "boto3", "aws"), ("gce", "google.cloud.compute_v1", "gcp"), ("azure", "azure.identity", "azure")],
 )
-def test_a_missing_extra_gives_the_command(
+def test_missing_extra_error_gives_the_pip_command(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cloud: str, module: str, extra: str
 ) -> None:
     monkeypatch.setitem(sys.modules, module, None)
@@ -87,7 +87,7 @@ def test_a_missing_extra_gives_the_command(
         open_provider(config(tmp_path, cloud, GOOD[cloud].encode()), real_host())
 
 
-def test_no_library_is_loaded_with_its_module() -> None:
+def test_importing_cloud_modules_does_not_import_their_sdks() -> None:
     """That takes seconds, and belongs in the thread that calls it."""
     program = (
         "import sys; from argosy.control_plane.autoscaler.clouds import aws, azure, gce;"

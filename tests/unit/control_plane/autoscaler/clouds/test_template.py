@@ -47,6 +47,6 @@ def test_every_option_is_read() -> None:
         ("autoscaling-options/other", "1", "its option other is not supported; there are: scaledown"),
     ],
 )
-def test_a_hint_that_cannot_be_is_told(key: str, value: str, told: str) -> None:
+def test_invalid_template_hint_is_rejected(key: str, value: str, told: str) -> None:
     with pytest.raises(ValueError, match=told):
         of({key: value})

@@ -47,7 +47,7 @@ ANY_UP = rules(("Percent", 1000, 15), ("Pods", 1000, 15))
 ANY_DOWN = rules(("Percent", 100, 15))
 
 
-def test_without_behavior_it_doubles_at_most_or_goes_to_four() -> None:
+def test_default_scale_up_is_limited_to_double_or_four_replicas() -> None:
     assert decide(1, 50).replicas == 4
     found = decide(10, 50)
     assert (found.replicas, found.limited_reason) == (20, "ScaleUpLimit")
@@ -62,7 +62,7 @@ def test_without_behavior_the_highest_recommendation_of_five_minutes_holds() -> 
     assert decide(5, 2, history, at=301).replicas == 2
 
 
-def test_a_window_upwards_takes_the_lowest_recommendation() -> None:
+def test_scale_up_stabilization_takes_the_lowest_recommendation() -> None:
     up = rules(("Percent", 1000, 15), window=60)
     history = History()
     assert decide(2, 2, history, at=0, up=up, down=ANY_DOWN).replicas == 2
@@ -80,7 +80,7 @@ def test_a_window_upwards_takes_the_lowest_recommendation() -> None:
         ((("Percent", 10, 60),), "Max", 1, 50, 2),
     ],
 )
-def test_policies_upwards(
+def test_scale_up_policies_limit_the_step(
     policies: tuple[tuple[str, int, int], ...], select: str, current: int, wanted: int, expected: int
 ) -> None:
     assert decide(current, wanted, up=rules(*policies, select=select), down=ANY_DOWN).replicas == expected
@@ -95,12 +95,14 @@ def test_policies_upwards(
         ((("Percent", 100, 15),), "Max", 1),
     ],
 )
-def test_policies_downwards(policies: tuple[tuple[str, int, int], ...], select: str, expected: int) -> None:
+def test_scale_down_policies_limit_the_step(
+    policies: tuple[tuple[str, int, int], ...], select: str, expected: int
+) -> None:
     found = decide(20, 1, up=ANY_UP, down=rules(*policies, select=select))
     assert found.replicas == expected
 
 
-def test_what_was_done_within_the_period_counts() -> None:
+def test_earlier_scaling_within_the_period_counts_against_the_policy() -> None:
     up = rules(("Pods", 4, 60))
     history = History()
     assert decide(10, 50, history, at=0, up=up, down=ANY_DOWN).replicas == 14

@@ -106,7 +106,7 @@ def replicas(world: World) -> int:
 
 
 @scene(run)
-async def test_more_load_makes_more_pods_and_says_so(world: World) -> None:
+async def test_higher_load_scales_up_and_updates_the_status(world: World) -> None:
     await started(world)
     SetMetrics.usage_milli = 900
     world.api.put("horizontalpodautoscalers", autoscaler())
@@ -149,7 +149,7 @@ RATE: JsonObject = {"name": "rate", "selector": {"matchLabels": {"code": "500"}}
     ],
 )  # fmt: skip
 @scene(run)
-async def test_the_usage_of_one_container_and_the_average_of_a_pods_metric(
+async def test_container_resource_and_pods_metrics_scale_the_target(
     world: World, *, kind: str, field: str, spec: JsonObject, asked: tuple[str, str], reason: str, current: JsonObject
 ) -> None:
     await started(world)
@@ -163,7 +163,7 @@ async def test_the_usage_of_one_container_and_the_average_of_a_pods_metric(
 
 
 @scene(run)
-async def test_less_load_makes_fewer_pods_after_the_window(world: World) -> None:
+async def test_lower_load_scales_down_after_the_stabilization_window(world: World) -> None:
     await started(world, 4)
     SetMetrics.usage_milli = 100
     world.api.put("horizontalpodautoscalers", autoscaler())
@@ -176,7 +176,7 @@ async def test_less_load_makes_fewer_pods_after_the_window(world: World) -> None
 
 
 @scene(run)
-async def test_it_holds_while_metrics_are_away_and_says_why(world: World) -> None:
+async def test_unavailable_metrics_hold_replicas_and_set_a_condition(world: World) -> None:
     await started(world, 3)
     SetMetrics.broken = "unable to get metrics for resource cpu: no metrics returned from resource metrics API"
     world.api.put("horizontalpodautoscalers", autoscaler())
@@ -194,7 +194,7 @@ async def test_it_holds_while_metrics_are_away_and_says_why(world: World) -> Non
 
 
 @scene(run)
-async def test_of_several_metrics_the_largest_counts_and_a_broken_one_stops_only_the_way_down(world: World) -> None:
+async def test_largest_metric_wins_and_a_failing_one_blocks_only_scale_down(world: World) -> None:
     queue = {
         "type": "External",
         "external": {"metric": {"name": "queue"}, "target": {"type": "AverageValue", "averageValue": "10"}},
@@ -216,7 +216,7 @@ async def test_of_several_metrics_the_largest_counts_and_a_broken_one_stops_only
 
 
 @scene(run)
-async def test_it_keeps_within_its_own_limits_whatever_the_metrics_say(world: World) -> None:
+async def test_min_and_max_replicas_are_enforced_even_without_metrics(world: World) -> None:
     await started(world, 2)
     SetMetrics.broken = "gone"
     world.api.put("horizontalpodautoscalers", autoscaler("web", 3, 5))
@@ -275,7 +275,7 @@ class HangingMetrics(SetMetrics):
 
 
 @scene(run)
-async def test_a_source_that_hangs_delays_those_who_ask_it_only(world: World) -> None:
+async def test_hanging_metrics_source_delays_only_the_hpas_that_use_it(world: World) -> None:
     await started(world, metrics=HangingMetrics)
     SetMetrics.usage_milli = 900
     target = {"type": "Value", "value": "1"}
@@ -299,7 +299,7 @@ async def test_a_source_that_hangs_delays_those_who_ask_it_only(world: World) ->
 
 @pytest.mark.parametrize(("conflicts", "count", "reason"), [(2, 4, "SuccessfulRescale"), (99, 2, "FailedRescale")])
 @scene(run)
-async def test_a_conflict_is_tried_again(world: World, *, conflicts: int, count: int, reason: str) -> None:
+async def test_scale_conflict_is_retried(world: World, *, conflicts: int, count: int, reason: str) -> None:
     await started(world)
     left = [errors.conflict("apps", "deployments", "web", "changed")] * conflicts
     world.api.fail = lambda _verb, resource, _obj: left.pop() if resource == "deployments" and left else None
@@ -311,7 +311,7 @@ async def test_a_conflict_is_tried_again(world: World, *, conflicts: int, count:
 
 
 @scene(run)
-async def test_memory_is_shown_in_binary_units_and_a_huge_ratio_asks_for_the_most(world: World) -> None:
+async def test_memory_uses_binary_units_and_a_huge_ratio_scales_to_max_replicas(world: World) -> None:
     await started(world)
     SetMetrics.usage_milli = (5 << 30) * 1000
     memory = {"name": "memory", "target": {"type": "AverageValue", "averageValue": "1m"}}

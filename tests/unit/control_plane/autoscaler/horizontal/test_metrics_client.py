@@ -61,7 +61,7 @@ def cpu_of(source: ApiMetrics, container: str = "") -> dict[str, PodMetric]:
     return asyncio.run(source.resource("default", "app=web", "cpu", container))
 
 
-def test_a_container_is_measured_alone() -> None:
+def test_container_metric_counts_only_that_container() -> None:
     items = (measured("a", app="300m", proxy="50m"), measured("b", app="200m"), measured("c", proxy="10m"))
     source, answers = metrics(*items)
     at_s = NOW_S - 10
@@ -75,14 +75,14 @@ def test_a_container_is_measured_alone() -> None:
 
 
 @pytest.mark.parametrize("bad", ["-50m", "NaN", "", "many"])
-def test_one_value_without_sense_does_not_hide_in_a_sum(bad: str) -> None:
+def test_invalid_container_value_fails_the_pod_sum(bad: str) -> None:
     source, _ = metrics(measured("a", app="100m", proxy=bad))
     with pytest.raises(CalculationError, match="makes no sense"):
         cpu_of(source)
     assert cpu_of(source, "app")["a"].milli == 100
 
 
-def test_old_measurements_do_not_count() -> None:
+def test_stale_metrics_are_ignored() -> None:
     source, _ = metrics(measured("a", app="100m"), measured("b", OLD, app="-1"), measured("c", "today", app="1"))
     assert list(cpu_of(source)) == ["a"]
     source, _ = metrics(measured("b", OLD, app="100m"))
@@ -93,14 +93,14 @@ def test_old_measurements_do_not_count() -> None:
         cpu_of(metrics()[0])
 
 
-def test_a_window_that_is_none_is_no_error() -> None:
+def test_unparsable_metric_window_is_tolerated() -> None:
     source, _ = metrics(measured("a", window="soon", app="100m"))
     assert cpu_of(source)["a"] == PodMetric(100, NOW_S - 10, 0.0)
     source, _ = metrics(value("a", "1", windowSeconds="soon"))
     assert asyncio.run(source.of_pods("default", "app=web", "rate", ""))["a"] == PodMetric(1000, NOW_S - 10, 60.0)
 
 
-def test_a_metric_of_pods() -> None:
+def test_pods_metric_is_read_from_the_custom_metrics_api() -> None:
     source, answers = metrics(value("a", "1500m", windowSeconds=30), value("b", "2", OLD), value("c", "3"))
     found = asyncio.run(source.of_pods("default", "app in (web,api)", "http_requests", "code=500"))
     assert found == {"a": PodMetric(1500, NOW_S - 10, 30.0), "c": PodMetric(3000, NOW_S - 10, 60.0)}
@@ -112,7 +112,7 @@ def test_a_metric_of_pods() -> None:
 
 
 @pytest.mark.parametrize("bad", ["-1", "NaN", "Inf", "many"])
-def test_a_metric_without_sense_is_an_error_with_a_reason(bad: str) -> None:
+def test_invalid_metric_value_raises_with_the_reason(bad: str) -> None:
     source, _ = metrics(value("a", bad))
     for asked in (
         source.of_pods("default", "", "rate", ""),
@@ -124,7 +124,7 @@ def test_a_metric_without_sense_is_an_error_with_a_reason(bad: str) -> None:
 
 
 @pytest.mark.parametrize("stale", [True, False])
-def test_stale_metrics_are_told_from_none(stale: bool) -> None:
+def test_stale_and_missing_metrics_give_different_errors(stale: bool) -> None:
     source, _ = metrics(*([value("a", "1", rfc3339(NOW_S - 4000)), value("a", "1", OLD)] if stale else []))
     for asked, api in (
         (source.of_pods("default", "", "rate", ""), "custom"),

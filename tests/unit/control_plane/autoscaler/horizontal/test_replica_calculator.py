@@ -70,13 +70,13 @@ def test_utilization(current: int, percent: int, usage: tuple[int, ...], wanted:
     assert utilization(current, percent, [pod(i) for i in range(len(usage))], used(*usage)) == wanted
 
 
-def test_unready_pods_use_nothing_when_more_are_asked_for() -> None:
+def test_unready_pods_count_as_idle_on_scale_up() -> None:
     pods = [pod(0, ready=False, started=20), pod(1), pod(2)]
     # Without the unready one: 600 % of 30 -> up; with it as 0: (500+700)/3 = 40 % of 30 -> 4.
     assert utilization(3, 30, pods, used(300, 500, 700)) == 4
 
 
-def test_pods_without_metrics_use_their_request_when_fewer_are_asked_for() -> None:
+def test_pods_without_metrics_count_at_their_request_on_scale_down() -> None:
     pods = [pod(i) for i in range(4)]
     # 3 pods at 20 % of 50 would halve; the fourth is thought to use 100 %: (60+100)/4 = 40 %, ratio 0.8 -> 4.
     assert utilization(4, 50, pods, used(200, 200, 200, None)) == 4
@@ -84,19 +84,19 @@ def test_pods_without_metrics_use_their_request_when_fewer_are_asked_for() -> No
     assert utilization(4, 50, pods, used(0, 0, 0, None)) == 2
 
 
-def test_pods_without_metrics_use_nothing_when_more_are_asked_for() -> None:
+def test_pods_without_metrics_count_as_idle_on_scale_up() -> None:
     pods = [pod(i) for i in range(3)]
     # Two at 90 % of 50: ratio 1.8; with the third as 0: 60 %, ratio 1.2 -> 4.
     assert utilization(3, 50, pods, used(900, 900, None)) == 4
 
 
-def test_missing_pods_never_turn_the_decision_round() -> None:
+def test_missing_metrics_never_reverse_the_scaling_direction() -> None:
     pods = [pod(i) for i in range(5)]
     # One pod at 40 % of 50 asks for fewer; four at 100 % would ask for more: nothing happens.
     assert utilization(5, 50, pods, used(400, None, None, None, None)) == 5
 
 
-def test_failed_and_ending_pods_do_not_count() -> None:
+def test_failed_and_terminating_pods_are_ignored() -> None:
     pods = [pod(0), pod(1), pod(2, phase="Failed"), pod(3, deletionTimestamp="2026-01-01T00:00:00Z")]
     assert utilization(2, 50, pods, used(500, 500, 5000, 5000)) == 2
 
@@ -108,7 +108,7 @@ def test_a_young_pod_counts_once_it_is_ready_for_a_window() -> None:
     assert utilization(2, 50, settled, used(500, 4000)) == 9
 
 
-def test_what_cannot_be_told_is_an_error() -> None:
+def test_missing_requests_metrics_or_pods_raise_an_error() -> None:
     with pytest.raises(CalculationError, match="missing request for cpu in container c of Pod p0"):
         utilization(1, 50, [pod(0, request="")], used(100))
     with pytest.raises(CalculationError, match="did not receive metrics for targeted pods"):
@@ -119,7 +119,7 @@ def test_what_cannot_be_told_is_an_error() -> None:
         by_utilization(1, 50, "cpu", "x", [pod(0)], used(100), TOLERANCES, READINESS, NOW)
 
 
-def test_what_a_pod_requests_as_a_whole_counts() -> None:
+def test_pod_level_requests_are_used_for_utilization() -> None:
     whole = pod(0, request="")
     whole["spec"]["resources"] = {"requests": {"cpu": "1"}}
     assert utilization(1, 50, [whole], used(1000)) == 2
@@ -135,7 +135,7 @@ def test_average_value() -> None:
     assert by_average(3, 20_000, "", pods, used(20_000, 10_000, 30_000), TOLERANCES, READINESS, NOW).replicas == 3
 
 
-def test_values_of_objects_and_of_the_outside_world() -> None:
+def test_object_and_external_metrics_determine_replicas() -> None:
     pods = [pod(i) for i in range(3)]
     assert by_value(3, 15_000, 20_000, pods, TOLERANCES).replicas == 4
     assert by_value(0, 15_000, 20_000, [], TOLERANCES).replicas == 2
@@ -149,7 +149,7 @@ def test_values_of_objects_and_of_the_outside_world() -> None:
     st.lists(st.one_of(st.none(), st.integers(0, 5000)), min_size=1, max_size=8),
     st.integers(1, 200),
 )
-def test_silence_of_some_pods_only_ever_damps(usage: list[int | None], percent: int) -> None:
+def test_missing_pod_metrics_only_dampen_scaling(usage: list[int | None], percent: int) -> None:
     """With pods whose metrics are missing, the answer lies between the present number and what it is without them."""
     pods = [pod(i) for i in range(len(usage))]
     known = [i for i, milli in enumerate(usage) if milli is not None]

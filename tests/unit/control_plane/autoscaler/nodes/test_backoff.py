@@ -4,7 +4,7 @@ from argosy.control_plane.autoscaler.nodes.backoff import Backoff
 from tests.unit.control_plane.autoscaler.nodes_world import SETTINGS
 
 
-def test_back_off_doubles_and_is_forgotten() -> None:
+def test_backoff_doubles_up_to_its_maximum_and_resets() -> None:
     backoff = Backoff(SETTINGS)
     assert backoff.fail("g", 0, "x", "").length_s == 300
     assert backoff.fail("g", 10, "x", "").length_s == 300, "still the same failure"

@@ -7,7 +7,7 @@ from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import SETTINGS, group, node
 
 
-def test_a_target_that_nothing_stands_for_is_given_up() -> None:
+def test_target_size_without_instances_times_out() -> None:
     registry, made = ClusterStateRegistry(SETTINGS), group("g", target=3)
     offer = Offer({"g": made}, {"g": (Instance("g-1", InstanceState.RUNNING),)})
     states, _ = registry.look(offer, [node("g-1")], {}, 0.0)
@@ -16,7 +16,7 @@ def test_a_target_that_nothing_stands_for_is_given_up() -> None:
     assert (states["g"].not_coming, states["g"].upcoming) == (2, 0)
 
 
-def test_a_node_on_its_way_out_is_no_node_to_come() -> None:
+def test_node_being_deleted_is_not_counted_as_upcoming() -> None:
     registry, made = ClusterStateRegistry(SETTINGS), group("g", least=1, target=2)
     nodes = [node("g-1"), node("g-2")]
     offer = Offer({"g": made}, {"g": (Instance("g-1"), Instance("g-2"))})
@@ -29,7 +29,7 @@ def test_a_node_on_its_way_out_is_no_node_to_come() -> None:
     assert scale_down.removable(states["g"]) == 0
 
 
-def test_unready_nodes_of_a_large_cluster_are_believed() -> None:
+def test_cluster_health_tolerates_a_number_and_share_of_unready_nodes() -> None:
     def cluster(ready: int, unready: int) -> list[JsonObject]:
         old = {"creationTimestamp": "2000-01-01T00:00:00Z"}
         made = [node(f"n-{number}", ready=number < ready) for number in range(ready + unready)]

@@ -12,7 +12,7 @@ pytest.importorskip("numpy")
 
 
 @scene(run)
-async def test_pods_that_fit_nowhere_bring_nodes_and_run_there(cluster: NodesWorld) -> None:
+async def test_unschedulable_pods_trigger_scale_up_and_run_on_the_new_nodes(cluster: NodesWorld) -> None:
     cluster.begin(group("small", most=5))
     cluster.pods(3)
     await cluster.settle(60)
@@ -25,7 +25,7 @@ async def test_pods_that_fit_nowhere_bring_nodes_and_run_there(cluster: NodesWor
 
 
 @scene(run)
-async def test_nodes_that_are_not_needed_go_down_to_zero(cluster: NodesWorld) -> None:
+async def test_unneeded_nodes_are_scaled_down_to_zero(cluster: NodesWorld) -> None:
     cluster.begin(group("small"))
     cluster.pods(3)
     await cluster.settle(60)
@@ -43,7 +43,7 @@ async def test_nodes_that_are_not_needed_go_down_to_zero(cluster: NodesWorld) ->
 
 
 @scene(run)
-async def test_new_nodes_stay_until_pods_may_go_there(cluster: NodesWorld) -> None:
+async def test_new_nodes_are_kept_while_they_have_the_not_ready_taint(cluster: NodesWorld) -> None:
     """The node controller takes their taint off when it has seen that they are ready."""
     cluster.machines.taints = [{"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}]
     cluster.begin(group("small"), scale_down_unneeded_time=3, scale_down_delay_after_add=3)
@@ -84,7 +84,7 @@ async def test_a_node_in_use_is_drained_when_its_pods_fit_elsewhere(cluster: Nod
 
 
 @scene(run)
-async def test_a_group_stays_between_its_bounds_and_pods_are_told_why(cluster: NodesWorld) -> None:
+async def test_group_size_limits_are_enforced_and_reported_in_pod_events(cluster: NodesWorld) -> None:
     cluster.begin(group("small", least=1, most=2), enforce_node_group_min_size=True)
     await cluster.settle(60)
     assert cluster.nodes() == ["small-1"]
@@ -98,7 +98,7 @@ async def test_a_group_stays_between_its_bounds_and_pods_are_told_why(cluster: N
 
 
 @scene(run)
-async def test_pods_that_no_group_helps_are_told_why(cluster: NodesWorld) -> None:
+async def test_pods_that_fit_no_group_get_a_not_trigger_scale_up_event(cluster: NodesWorld) -> None:
     taint = [{"key": "gpu", "value": "yes", "effect": "NoSchedule"}]
     cluster.begin(group("small"), group("gpu", cpu="64", taints=taint))
     cluster.pods(1, cpu="8")
@@ -109,7 +109,7 @@ async def test_pods_that_no_group_helps_are_told_why(cluster: NodesWorld) -> Non
 
 
 @scene(run)
-async def test_expendable_and_young_pods_bring_nothing(cluster: NodesWorld) -> None:
+async def test_expendable_and_young_pods_do_not_trigger_scale_up(cluster: NodesWorld) -> None:
     cluster.begin(group("small"), new_pod_scale_up_delay=60.0)
     cluster.pods(1, priority=-11)
     cluster.pods(1, first=1)
@@ -120,7 +120,7 @@ async def test_expendable_and_young_pods_bring_nothing(cluster: NodesWorld) -> N
 
 
 @scene(run)
-async def test_nodes_that_never_come_are_given_up_and_the_group_left_alone(cluster: NodesWorld) -> None:
+async def test_unregistered_nodes_are_deleted_and_their_group_backed_off(cluster: NodesWorld) -> None:
     cluster.begin(group("small"))
     cluster.provider.faults.never_comes = True
     cluster.pods(1)
@@ -156,7 +156,7 @@ async def test_another_group_is_taken_while_one_fails(cluster: NodesWorld) -> No
 
 
 @scene(run)
-async def test_a_refusal_is_said_and_not_repeated_at_each_look(cluster: NodesWorld) -> None:
+async def test_rejected_scale_up_is_reported_once_and_not_retried_every_scan(cluster: NodesWorld) -> None:
     cluster.begin(group("small"))
     cluster.provider.faults.refuses = "the project has no more addresses"
     cluster.pods(1)
@@ -166,7 +166,7 @@ async def test_a_refusal_is_said_and_not_repeated_at_each_look(cluster: NodesWor
 
 
 @scene(run)
-async def test_a_provider_that_is_away_is_waited_for(cluster: NodesWorld) -> None:
+async def test_unreachable_provider_suspends_scaling_until_it_returns(cluster: NodesWorld) -> None:
     cluster.begin(group("small"))
     cluster.pods(2)
     await cluster.settle(60)
@@ -186,7 +186,7 @@ async def test_a_provider_that_is_away_is_waited_for(cluster: NodesWorld) -> Non
 
 @pytest.mark.parametrize("lie", [-1, 10**9, float("nan")])
 @scene(run)
-async def test_a_provider_that_lies_about_sizes_is_not_believed(cluster: NodesWorld, *, lie: float) -> None:
+async def test_group_with_an_implausible_target_size_is_not_scaled(cluster: NodesWorld, *, lie: float) -> None:
     cluster.begin(group("small"))
     cluster.pods(2)
     await cluster.settle(60)
@@ -202,7 +202,7 @@ async def test_a_provider_that_lies_about_sizes_is_not_believed(cluster: NodesWo
 
 
 @scene(run)
-async def test_a_template_that_lies_brings_no_node_after_node(cluster: NodesWorld) -> None:
+async def test_inaccurate_template_does_not_cause_repeated_scale_ups(cluster: NodesWorld) -> None:
     cluster.begin(group("small", cpu="8"))
     cluster.machines.real = node("real", cpu="1")
     cluster.pods(1, cpu="4")
@@ -212,7 +212,7 @@ async def test_a_template_that_lies_brings_no_node_after_node(cluster: NodesWorl
 
 
 @scene(run)
-async def test_too_many_nodes_not_ready_stop_everything(cluster: NodesWorld) -> None:
+async def test_too_many_unready_nodes_suspend_autoscaling(cluster: NodesWorld) -> None:
     for number in range(8):
         cluster.api.put("nodes", node(f"n-{number}", ready=number < 3))
     for number in range(8):
@@ -226,7 +226,7 @@ async def test_too_many_nodes_not_ready_stop_everything(cluster: NodesWorld) -> 
 
 
 @scene(run)
-async def test_a_pod_that_comes_in_the_last_moment_keeps_its_node(cluster: NodesWorld) -> None:
+async def test_pod_scheduled_just_before_deletion_aborts_the_scale_down(cluster: NodesWorld) -> None:
     cluster.begin(group("small"), node_delete_delay_after_taint=5.0)
     cluster.pods(1)
     await cluster.settle(60)
@@ -259,7 +259,7 @@ async def test_a_deletion_that_is_refused_leaves_the_node_in_use(cluster: NodesW
 
 
 @scene(run)
-async def test_the_taint_of_a_leader_that_ended_is_taken_off(cluster: NodesWorld) -> None:
+async def test_to_be_deleted_taint_of_a_previous_leader_is_removed(cluster: NodesWorld) -> None:
     taint = [{"key": TO_BE_DELETED, "value": "1", "effect": "NoSchedule"}]
     cluster.api.put("nodes", node("small-1", taints=taint))
     cluster.begin(group("small"))
@@ -268,7 +268,7 @@ async def test_the_taint_of_a_leader_that_ended_is_taken_off(cluster: NodesWorld
 
 
 @scene(run)
-async def test_the_status_is_upstreams(cluster: NodesWorld) -> None:
+async def test_status_configmap_has_the_upstream_format(cluster: NodesWorld) -> None:
     cluster.begin(group("small", least=0, most=5))
     cluster.pods(1)
     await cluster.settle(60)
@@ -285,7 +285,7 @@ async def test_the_status_is_upstreams(cluster: NodesWorld) -> None:
 
 
 @scene(run)
-async def test_the_whole_clusters_limit_holds(cluster: NodesWorld) -> None:
+async def test_max_nodes_total_is_enforced(cluster: NodesWorld) -> None:
     cluster.api.put("nodes", node("fixed", cpu="1"))
     cluster.begin(group("small", most=9), max_nodes_total=3)
     cluster.pods(12)
@@ -296,7 +296,7 @@ async def test_the_whole_clusters_limit_holds(cluster: NodesWorld) -> None:
 
 
 @scene(run)
-async def test_a_pod_that_is_to_complete_is_waited_for(cluster: NodesWorld) -> None:
+async def test_safe_to_evict_on_completion_pod_delays_scale_down(cluster: NodesWorld) -> None:
     cluster.begin(group("small"))
     cluster.pods(1, annotations={"cluster-autoscaler.kubernetes.io/safe-to-evict": "on-completion"}, cpu="100m")
     await cluster.settle(3600)
@@ -310,9 +310,7 @@ async def test_a_pod_that_is_to_complete_is_waited_for(cluster: NodesWorld) -> N
 
 @pytest.mark.parametrize(("asked", "evicted"), [("true", 1), ("false", 0), ("", 0)])
 @scene(run)
-async def test_daemon_sets_say_whether_their_pods_are_evicted(
-    cluster: NodesWorld, *, asked: str, evicted: int
-) -> None:
+async def test_daemonset_pod_eviction_is_configurable(cluster: NodesWorld, *, asked: str, evicted: int) -> None:
     cluster.begin(group("small", least=0))
     cluster.pods(1)
     await cluster.settle(60)
@@ -326,7 +324,7 @@ async def test_daemon_sets_say_whether_their_pods_are_evicted(
 
 
 @scene(run)
-async def test_a_node_is_given_back_by_the_providers_name_for_it(cluster: NodesWorld) -> None:
+async def test_node_is_deleted_by_its_provider_instance_name(cluster: NodesWorld) -> None:
     cluster.machines.host_names = True
     cluster.begin(group("small"))
     cluster.pods(1)
@@ -339,7 +337,7 @@ async def test_a_node_is_given_back_by_the_providers_name_for_it(cluster: NodesW
 
 
 @scene(run)
-async def test_only_pods_of_allowed_schedulers_bring_nodes(cluster: NodesWorld) -> None:
+async def test_only_pods_of_allowed_schedulers_trigger_scale_up(cluster: NodesWorld) -> None:
     cluster.begin(group("small"), allowed_scheduler_names=("default-scheduler",))
     cluster.pods(4, schedulerName="batch")
     cluster.pods(1, first=4)
@@ -348,7 +346,7 @@ async def test_only_pods_of_allowed_schedulers_bring_nodes(cluster: NodesWorld) 
 
 
 @scene(run)
-async def test_a_cluster_without_nodes_can_be_left_so(cluster: NodesWorld) -> None:
+async def test_scale_up_from_zero_can_be_disabled(cluster: NodesWorld) -> None:
     cluster.begin(group("small"), scale_up_from_zero=False)
     cluster.pods(1, cpu="2")
     await cluster.settle(30)

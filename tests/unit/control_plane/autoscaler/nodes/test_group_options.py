@@ -10,7 +10,7 @@ def pool(name: str, **options: float) -> Group:
 
 
 @scene(run)
-async def test_a_group_has_its_own_threshold_and_time(cluster: NodesWorld) -> None:
+async def test_group_overrides_utilization_threshold_and_unneeded_time(cluster: NodesWorld) -> None:
     eager = pool("eager", scale_down_unneeded_time=30)
     cluster.begin(
         eager, pool("never", scale_down_utilization_threshold=0), pool("usual"), scale_down_delay_after_add=0
@@ -26,7 +26,7 @@ async def test_a_group_has_its_own_threshold_and_time(cluster: NodesWorld) -> No
 
 
 @scene(run)
-async def test_a_group_has_its_own_time_for_nodes_to_come(cluster: NodesWorld) -> None:
+async def test_group_overrides_max_node_provision_time(cluster: NodesWorld) -> None:
     cluster.begin(pool("quick", max_node_provision_time=60))
     cluster.provider.faults.never_comes = True
     cluster.pods(1)
@@ -36,7 +36,7 @@ async def test_a_group_has_its_own_time_for_nodes_to_come(cluster: NodesWorld) -
 
 
 @scene(run)
-async def test_a_group_of_all_or_none_comes_and_goes_as_a_whole(cluster: NodesWorld) -> None:
+async def test_zero_or_max_group_scales_up_and_down_as_a_whole(cluster: NodesWorld) -> None:
     cluster.begin(pool("slice", zero_or_max_node_scaling=True), max_scale_down_parallelism=1)
     cluster.pods(2)
     await cluster.settle(700)
@@ -48,7 +48,7 @@ async def test_a_group_of_all_or_none_comes_and_goes_as_a_whole(cluster: NodesWo
 
 
 @scene(run)
-async def test_a_group_of_all_or_none_does_not_come_in_part(cluster: NodesWorld) -> None:
+async def test_zero_or_max_group_never_scales_up_partially(cluster: NodesWorld) -> None:
     cluster.begin(pool("slice", zero_or_max_node_scaling=True), cores_total=(0, 5))
     cluster.pods(1)
     await cluster.settle(30)
@@ -60,7 +60,7 @@ async def test_a_group_of_all_or_none_does_not_come_in_part(cluster: NodesWorld)
     assert cluster.provider.calls[2:] == ["delete slice slice-1,slice-2,slice-3"]
 
 
-def test_options_that_cannot_be() -> None:
+def test_invalid_group_options_are_reported() -> None:
     said = "its option scale-down-utilization-threshold is 50"
     assert impossible(pool("a", scale_down_utilization_threshold=50)) == said
     assert impossible(pool("a", scale_down_unneeded_time=-1)) == "its option scale-down-unneeded-time is -1"

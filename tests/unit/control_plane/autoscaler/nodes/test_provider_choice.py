@@ -12,7 +12,7 @@ def config(*arguments: str) -> Config:
     return flags.parse(Config, "autoscaler", "", ["--api-servers=api:6444", *arguments])
 
 
-def test_groups_are_named_one_to_a_flag_with_commas_and_colons_of_their_own() -> None:
+def test_repeated_group_flags_keep_their_commas_and_colons() -> None:
     found = config(
         *("--cloud-provider=gce", "--nodes=0:3:small", "--nodes", "1:9:https://compute.example/groups/large"),
         *("--node-group-auto-discovery=asg:tag=a,b", "--node-group-auto-discovery=asg:tag=c"),
@@ -25,7 +25,7 @@ def test_groups_are_named_one_to_a_flag_with_commas_and_colons_of_their_own() ->
 
 
 @pytest.mark.parametrize("text", ["small", "0:3", "0:3:", "3:1:small", "-1:1:small", "one:two:small"])
-def test_a_group_that_cannot_be_is_refused(text: str) -> None:
+def test_invalid_nodes_flag_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match=f"--nodes {text}: "):
         named_groups(config("--cloud-provider=gce", f"--nodes={text}"))
 
@@ -35,6 +35,6 @@ def test_an_unknown_cloud_is_refused_by_name() -> None:
         open_provider(config("--cloud-provider=hetzner"), real_host())
 
 
-def test_nodes_come_from_one_place() -> None:
+def test_cloud_provider_and_node_provider_are_mutually_exclusive() -> None:
     with pytest.raises(ValueError, match="not from both"):
         config("--cloud-provider=aws", "--node-provider=unix:/run/groups.sock").validate()

@@ -40,7 +40,9 @@ async def test_a_node_with_a_startup_taint_is_waited_for(cluster: NodesWorld, *,
     ],
 )
 @scene(run)
-async def test_the_next_node_has_no_status_taint(cluster: NodesWorld, *, key: str, flags: Any, nodes: int) -> None:
+async def test_status_taints_are_left_out_of_the_node_template(
+    cluster: NodesWorld, *, key: str, flags: Any, nodes: int
+) -> None:
     cluster.begin(group("small"), **flags)
     cluster.pods(1)
     await cluster.settle(60)

@@ -19,7 +19,7 @@ FULL = [{"key": "full", "effect": "NoSchedule"}]
     ],
 )
 @scene(run)
-async def test_nodes_of_no_group_and_those_on_their_way_count(cluster: NodesWorld, *, flags: Any, said: str) -> None:
+async def test_totals_include_ungrouped_and_upcoming_nodes(cluster: NodesWorld, *, flags: Any, said: str) -> None:
     cluster.api.put("nodes", node("fixed", taints=FULL))
     cluster.begin(group("small"), **flags)
     cluster.pods(9)

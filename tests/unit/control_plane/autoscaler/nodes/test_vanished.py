@@ -22,7 +22,7 @@ async def with_nodes(cluster: NodesWorld, count: int) -> list[str]:
 
 
 @scene(run)
-async def test_a_node_goes_only_when_it_is_unready_and_its_machine_has_left(cluster: NodesWorld) -> None:
+async def test_node_is_deleted_only_when_unready_and_its_instance_is_gone(cluster: NodesWorld) -> None:
     gone, unready, detached = await with_nodes(cluster, 3)
     cluster.api.put("nodes", {**node("stranger", ready=False), "spec": {"providerID": "other://1"}})
     for name in (gone, unready):
@@ -35,7 +35,7 @@ async def test_a_node_goes_only_when_it_is_unready_and_its_machine_has_left(clus
 
 
 @scene(run)
-async def test_so_many_may_vanish_that_the_cluster_is_unhealthy(cluster: NodesWorld) -> None:
+async def test_vanished_nodes_are_deleted_even_when_the_cluster_is_unhealthy(cluster: NodesWorld) -> None:
     names = await with_nodes(cluster, 5)
     await cluster.settle(900)
     for name in names:
@@ -61,7 +61,7 @@ async def test_a_group_that_cannot_be_listed_loses_no_node(cluster: NodesWorld) 
 
 
 @scene(run)
-async def test_a_machine_that_cannot_be_made_again_is_given_up_with_its_node(cluster: NodesWorld) -> None:
+async def test_failed_instance_is_deleted_together_with_its_node(cluster: NodesWorld) -> None:
     [name] = await with_nodes(cluster, 1)
     members = cluster.provider._instances["small"]
     members[name] = replace(members[name], error_class=ErrorClass.OUT_OF_RESOURCES)
@@ -71,7 +71,7 @@ async def test_a_machine_that_cannot_be_made_again_is_given_up_with_its_node(clu
 
 
 @scene(run)
-async def test_a_cloud_is_asked_about_machines_that_were_never_seen_but_seldom(cluster: NodesWorld) -> None:
+async def test_unknown_instances_are_checked_with_the_cloud_at_a_limited_rate(cluster: NodesWorld) -> None:
     cluster.begin(group("small"))
     asked = []
 

@@ -38,7 +38,7 @@ def condition(world: World, resource: str, type_: str) -> JsonObject | None:
     ],
 )
 @scene(run)
-async def test_what_nobody_looks_at_says_so(
+async def test_object_without_a_controller_gets_a_not_served_condition(
     world: World, *, resource: str, item: JsonObject, type_: str, what_helps: str
 ) -> None:
     """The autoscalers as they are without flags."""
@@ -57,7 +57,7 @@ async def test_what_nobody_looks_at_says_so(
 
 
 @scene(run)
-async def test_what_somebody_looks_at_is_left_alone(world: World) -> None:
+async def test_object_with_a_controller_is_not_marked_not_served(world: World) -> None:
     """KEDA's operator, upstream's recommender, or Argosy's own."""
     begin(world, keda_scaling=True)
     for resource, item in NEW:
@@ -68,7 +68,7 @@ async def test_what_somebody_looks_at_is_left_alone(world: World) -> None:
 
 
 @scene(run)
-async def test_definitions_that_are_not_there_are_no_error(world: World) -> None:
+async def test_missing_crds_are_not_an_error(world: World) -> None:
     asked: list[str] = []
 
     class Without(Unserved):

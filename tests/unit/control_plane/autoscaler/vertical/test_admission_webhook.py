@@ -16,7 +16,7 @@ from tests.unit.control_plane.autoscaler.vertical_world import autoscaler
 
 
 @scene(real_time)
-async def test_the_webhook_answers_reviews_and_refuses_what_is_none() -> None:
+async def test_webhook_patches_pods_and_rejects_malformed_reviews() -> None:
     item = {**autoscaler(), "status": {"recommendation": RECOMMENDED}}
     lost = {**autoscaler(), "metadata": {"name": "lost", "namespace": "default"}}
 

@@ -54,7 +54,7 @@ ASKED = {"requests": {"cpu": "100m"}, "limits": {"cpu": "300m"}}
         (1, "200m", limit_range("PersistentVolumeClaim", max={"cpu": "1m"}), "200m"),
     ],
 )
-def test_limit_ranges_hold_and_nobody_is_evicted_for_what_they_forbid(
+def test_limit_ranges_cap_recommendations_without_causing_evictions(
     containers: int, recommended: str, item: JsonObject, expected: str
 ) -> None:
     made, wish = pod(*[ASKED] * containers), autoscaler(*[recommended] * containers)
@@ -65,17 +65,17 @@ def test_limit_ranges_hold_and_nobody_is_evicted_for_what_they_forbid(
         assert (requests, limits) == ({"cpu": expected}, {"cpu": f"{3 * int(expected[:-1])}m"})
 
 
-def test_several_ranges_hold_together() -> None:
+def test_multiple_limit_ranges_all_apply() -> None:
     ranges = [limit_range("Container", max={"cpu": "900m"}), limit_range("Container", max={"cpu": "600m"})]
     assert fit(pod(ASKED), autoscaler("1"), ranges)[0]["target"] == {"cpu": "200m"}
 
 
-def test_a_container_without_a_recommendation_has_its_part_in_the_pods_limit() -> None:
+def test_container_without_a_recommendation_counts_toward_the_pod_limit() -> None:
     found = fit(pod(ASKED, ASKED), autoscaler("300m"), [limit_range("Pod", max={"cpu": "600m"})])
     assert [item["target"]["cpu"] for item in found] == ["150m", "50m"]
 
 
-def test_who_may_not_have_more_than_its_limit_is_not_evicted_for_it() -> None:
+def test_requests_only_pod_at_its_limit_is_not_evicted() -> None:
     """A busy container at its limit is thought to need 15 % more, which only a higher limit could give."""
     full = {"requests": {"cpu": "100m"}, "limits": {"cpu": "100m"}}
     made, wish = pod(full), autoscaler("115m", controlledValues="RequestsOnly")
@@ -84,13 +84,13 @@ def test_who_may_not_have_more_than_its_limit_is_not_evicted_for_it() -> None:
     assert not should_update(made, priority(made, found), NOW)
 
 
-def test_the_policy_of_now_holds_for_a_recommendation_of_before() -> None:
+def test_current_policy_caps_an_older_recommendation() -> None:
     made = pod({"requests": {"cpu": "100m"}})
     assert fit(made, autoscaler("2", maxAllowed={"cpu": "1"}), ())[0]["target"] == {"cpu": "1"}
     assert fit(made, autoscaler("2", minAllowed={"cpu": "3"}), ())[0]["target"] == {"cpu": "3"}
 
 
-def test_amounts_are_written_as_where_they_come_from() -> None:
+def test_capped_quantities_keep_the_format_of_their_source() -> None:
     made, wish = pod({"requests": {"memory": "100Mi"}, "limits": {"memory": "200Mi"}}), autoscaler("1")
     recommended = wish["status"]["recommendation"]["containerRecommendations"][0]
     for text, item, expected in (
@@ -103,7 +103,7 @@ def test_amounts_are_written_as_where_they_come_from() -> None:
         assert (requests["memory"], limits["memory"]) == expected
 
 
-def test_containers_that_came_after_the_webhook_do_not_count() -> None:
+def test_containers_injected_after_the_webhook_are_ignored() -> None:
     asked = {"requests": {"cpu": "100m"}}
     wish = autoscaler("100m", "5")
     for noted, expected in (({}, True), ({"vpaObservedContainers": "c0"}, False)):

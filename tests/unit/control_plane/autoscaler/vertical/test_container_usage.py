@@ -20,13 +20,13 @@ NOW = 1_700_000_000.0
         ({"oomBumpUpRatio": "1", "oomMinBumpUp": "1Gi"}, 512e6 + (1 << 30)),
     ],
 )
-def test_how_much_more_is_the_policys(policy: dict[str, Any], expected: float) -> None:
+def test_oom_bump_follows_the_policy(policy: dict[str, Any], expected: float) -> None:
     aggregate, container = Aggregate(rules=memory_rules(policy)), Container()
     assert container.ran_out(aggregate, 512e6, NOW)
     assert container.oom_bytes == pytest.approx(expected)
 
 
-def test_a_peak_counts_once_an_interval_and_is_forgotten_after_some() -> None:
+def test_memory_peak_counts_once_per_interval_and_expires() -> None:
     rules = memory_rules({"memoryAggregationIntervalSeconds": 3600, "memoryAggregationIntervalCount": 4})
     assert (rules.interval_s, rules.window_s) == (3600, 4 * 3600)
     model, weights = UsageModel(), []
@@ -44,12 +44,12 @@ def test_a_peak_counts_once_an_interval_and_is_forgotten_after_some() -> None:
 
 
 @pytest.mark.parametrize("policy", [{"oomBumpUpRatio": "0.9"}, {"oomMinBumpUp": "-1"}])
-def test_less_memory_is_no_answer_to_too_little(policy: dict[str, str]) -> None:
+def test_oom_bump_that_would_lower_memory_is_rejected(policy: dict[str, str]) -> None:
     with pytest.raises(ValueError, match="must be greater than or equal to"):
         memory_rules(policy)
 
 
-def test_nonsense_is_not_counted() -> None:
+def test_invalid_and_duplicate_samples_are_ignored() -> None:
     aggregate, container = Aggregate(), Container()
     assert not container.add_cpu(aggregate, math.nan, 1, NOW)
     assert not container.add_cpu(aggregate, -1, 1, NOW)

@@ -51,14 +51,14 @@ def test_the_past_weighs_half_as_much_each_half_life() -> None:
     assert histogram.percentile(0.9999) > 4.0
 
 
-def test_what_was_added_can_be_taken_back() -> None:
+def test_subtracting_a_sample_undoes_adding_it() -> None:
     histogram = DecayingHistogram(MEMORY_BUCKETS)
     histogram.add(1e9, 1.0, NOW)
     histogram.subtract(1e9, 1.0, NOW)
     assert histogram.is_empty and histogram.percentile(0.5) == 0.0
 
 
-def test_a_checkpoint_brings_back_the_same() -> None:
+def test_histogram_round_trips_through_a_checkpoint() -> None:
     histogram, other = DecayingHistogram(CPU_BUCKETS), DecayingHistogram(CPU_BUCKETS)
     for index in range(100):
         histogram.add(index / 10, 1.0, NOW + index * 3600)

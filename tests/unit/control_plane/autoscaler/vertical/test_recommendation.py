@@ -32,7 +32,7 @@ def test_steady_usage_is_recommended_with_a_margin_and_bounds_that_narrow() -> N
     assert hour.upper.cpu_milli > 20 * hour.target.cpu_milli
 
 
-def test_small_pods_get_the_least_that_makes_sense() -> None:
+def test_small_pods_get_the_minimum_recommendation() -> None:
     assert recommend(measured(0.001, 1e6, 1), 2).target == Amounts(13, 125 << 20)
 
 
@@ -47,7 +47,7 @@ def test_a_container_that_ran_out_of_memory_needs_more() -> None:
 RECOMMENDED = Recommendation(Amounts(100, 100 << 20), Amounts(200, 200 << 20), Amounts(400, 400 << 20))
 
 
-def test_policies_bound_and_switch_off() -> None:
+def test_container_policies_clamp_or_disable_recommendations() -> None:
     policy = {"containerName": "*", "minAllowed": {"cpu": "250m"}, "maxAllowed": {"memory": "150Mi"}}
     spec = {"resourcePolicy": {"containerPolicies": [policy, {"containerName": "log", "mode": "Off"}]}}
     assert container_recommendation("web", RECOMMENDED, spec) == {

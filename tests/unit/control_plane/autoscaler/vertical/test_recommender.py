@@ -22,7 +22,7 @@ from tests.unit.control_plane.controllers.world import World, run
 
 
 @scene(run)
-async def test_what_pods_use_is_recommended_and_kept(world: World) -> None:
+async def test_pod_usage_yields_a_recommendation_and_a_checkpoint(world: World) -> None:
     await started(world)
     world.api.put("verticalpodautoscalers", autoscaler("Off"))
     await world.settle(130)
@@ -34,7 +34,7 @@ async def test_what_pods_use_is_recommended_and_kept(world: World) -> None:
 
 
 @scene(run)
-async def test_checkpoints_go_with_their_autoscaler(world: World) -> None:
+async def test_orphaned_checkpoints_are_deleted(world: World) -> None:
     await started(world)
     world.api.put("verticalpodautoscalers", autoscaler("Off"))
     lost = {"metadata": {"name": "lost", "namespace": "default"}, "spec": {"vpaObjectName": "lost"}}
@@ -44,7 +44,7 @@ async def test_checkpoints_go_with_their_autoscaler(world: World) -> None:
 
 
 @scene(run)
-async def test_a_new_leader_goes_on_where_the_old_one_was(world: World) -> None:
+async def test_new_leader_resumes_from_checkpoints(world: World) -> None:
     metrics = await started(world, kinds=())
     first = work(world, (MeasuredRecommender,))
     world.api.put("verticalpodautoscalers", autoscaler("Off"))
@@ -59,7 +59,7 @@ async def test_a_new_leader_goes_on_where_the_old_one_was(world: World) -> None:
 
 
 @scene(run)
-async def test_a_target_that_is_not_there_is_named(world: World) -> None:
+async def test_missing_target_is_reported_in_a_condition(world: World) -> None:
     await started(world)
     lost = autoscaler()
     lost["spec"]["targetRef"]["name"] = "nobody"
@@ -71,7 +71,7 @@ async def test_a_target_that_is_not_there_is_named(world: World) -> None:
 
 @pytest.mark.parametrize("where", ["object", "container"])
 @scene(run)
-async def test_what_only_upstreams_definition_takes_is_refused_by_name(world: World, *, where: str) -> None:
+async def test_unsupported_startup_boost_is_reported_in_a_condition(world: World, *, where: str) -> None:
     await started(world)
     wish = autoscaler()
     boost = {"startupBoost": {"cpu": {"type": "Factor", "factor": 2}}}
@@ -85,7 +85,7 @@ async def test_what_only_upstreams_definition_takes_is_refused_by_name(world: Wo
 
 @pytest.mark.parametrize("version", ["", "v1", "extensions/v1beta1"])
 @scene(run)
-async def test_of_a_known_kind_the_version_does_not_matter(world: World, *, version: str) -> None:
+async def test_target_ref_version_is_ignored_for_known_kinds(world: World, *, version: str) -> None:
     await started(world)
     wish = autoscaler()
     wish["spec"]["targetRef"] = {
@@ -108,7 +108,7 @@ async def test_of_a_known_kind_the_version_does_not_matter(world: World, *, vers
     ],
 )
 @scene(run)
-async def test_measurements_that_cannot_be_leave_the_recommendation_alone(
+async def test_invalid_metrics_leave_the_recommendation_unchanged(
     world: World, *, wrong: dict[str, Any], said: str
 ) -> None:
     metrics = await started(world)
@@ -128,7 +128,7 @@ async def test_measurements_that_cannot_be_leave_the_recommendation_alone(
 
 
 @scene(run)
-async def test_what_another_recommender_is_for_is_left_to_it(world: World) -> None:
+async def test_vpa_for_another_recommender_is_ignored(world: World) -> None:
     await started(world)
     world.api.put("verticalpodautoscalers", autoscaler("Off", recommenders=[{"name": "mine"}]))
     await world.settle(130)
@@ -136,7 +136,7 @@ async def test_what_another_recommender_is_for_is_left_to_it(world: World) -> No
 
 
 @scene(run)
-async def test_of_two_autoscalers_of_the_same_pods_the_older_has_them(world: World) -> None:
+async def test_older_of_two_overlapping_vpas_controls_the_pods(world: World) -> None:
     """What one evicts for, the other would give them: they would never end."""
     await started(world, 4, (MeasuredRecommender, Updater))
     admitting(world)

@@ -10,7 +10,7 @@ from tests.unit.control_plane.controllers.world import World, run
 
 
 @scene(run)
-async def test_many_new_pods_ask_for_a_target_once(world: World) -> None:
+async def test_target_selector_lookup_is_cached(world: World) -> None:
     await started(world, kinds=())
     world.api.put("verticalpodautoscalers", autoscaler())
     item, targets = found(world), TargetSelectors(world.client, world.host.clock)

@@ -43,11 +43,11 @@ def waiting(type_: str, age_s: float, reason: str = "", message: str = "", phase
         (waiting("PodResizeInProgress", 1, "Error", "busy"), True, InPlace.EVICT),
     ],
 )
-def test_what_is_done_about_a_pod(made: JsonObject, disruptable: bool, expected: InPlace) -> None:
+def test_in_place_decision_for_a_pod(made: JsonObject, disruptable: bool, expected: InPlace) -> None:
     assert in_place(made, NOW, disruptable=disruptable) is expected
 
 
-def test_what_a_pod_has_counts_and_not_what_it_asks_for() -> None:
+def test_priority_uses_actual_resources_rather_than_the_spec() -> None:
     bounds = {"target": {"cpu": "500m"}, "lowerBound": {"cpu": "400m"}, "upperBound": {"cpu": "600m"}}
     listed = [{"containerName": "app", **bounds}]
     made = asking(requests={"cpu": "500m"})
@@ -56,7 +56,7 @@ def test_what_a_pod_has_counts_and_not_what_it_asks_for() -> None:
     assert priority({**made, "status": {"containerStatuses": [small]}}, listed).outside
 
 
-def test_a_policy_that_restarts_is_disruptive() -> None:
+def test_restart_container_resize_policy_is_disruptive() -> None:
     made = asking()
     assert not is_disruptive(made)
     made["spec"]["containers"][0]["resizePolicy"] = [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}]
@@ -85,12 +85,12 @@ LIST = [container_recommendation("web", RECOMMENDED, {}) or {}]
         ("195m", 13 * 3600, False),  # close to its target
     ],
 )
-def test_which_pods_are_made_anew(cpu: str, age_s: float, expected: bool) -> None:
+def test_pod_age_and_requests_decide_whether_it_is_updated(cpu: str, age_s: float, expected: bool) -> None:
     made = pod(cpu, started_s=age_s)
     assert should_update(made, priority(made, LIST), NOW) is expected
 
 
-def test_one_that_ran_out_of_memory_at_once_does_not_wait() -> None:
+def test_quickly_oom_killed_pod_is_updated_at_once() -> None:
     ended = {"reason": "OOMKilled", "startedAt": rfc3339(NOW - 90), "finishedAt": rfc3339(NOW - 60)}
     made = pod("150m", started_s=100, containerStatuses=[{"name": "web", "lastState": {"terminated": ended}}])
     assert should_update(made, priority(made, LIST), NOW)
@@ -116,5 +116,5 @@ def test_pods_that_need_more_come_first() -> None:
         (10, 4, 0, 0),
     ],
 )
-def test_never_too_many_at_once(replicas: int, running: int, evicted: int, expected: int) -> None:
+def test_concurrent_evictions_are_limited(replicas: int, running: int, evicted: int, expected: int) -> None:
     assert evictable(replicas, running, evicted) == expected

@@ -30,7 +30,7 @@ async def test_pods_far_from_their_recommendation_are_evicted_a_few_at_a_time(wo
 
 
 @scene(run)
-async def test_what_a_budget_refuses_is_left_and_tried_again_and_others_go(world: World) -> None:
+async def test_eviction_blocked_by_a_pdb_is_retried_while_others_proceed(world: World) -> None:
     await started(world, 4, (MeasuredRecommender, Updater))
     admitting(world)
     old = {meta.name(pod): meta.uid(pod) for pod in world.api.all("pods")}
@@ -55,7 +55,7 @@ async def test_what_a_budget_refuses_is_left_and_tried_again_and_others_go(world
 
 @pytest.mark.parametrize("mode", ["Off", "Initial"])
 @scene(run)
-async def test_other_modes_evict_nobody(world: World, *, mode: str) -> None:
+async def test_non_evicting_update_modes_evict_no_pods(world: World, *, mode: str) -> None:
     await started(world, 4, (MeasuredRecommender, Updater))
     admitting(world)
     world.api.put("verticalpodautoscalers", autoscaler(mode))
@@ -64,7 +64,7 @@ async def test_other_modes_evict_nobody(world: World, *, mode: str) -> None:
 
 
 @scene(run)
-async def test_nobody_is_evicted_while_new_pods_would_not_get_it(world: World) -> None:
+async def test_no_pod_is_evicted_while_the_admission_webhook_is_down(world: World) -> None:
     await started(world, 4, (MeasuredRecommender, Updater))
     world.api.put("verticalpodautoscalers", autoscaler("Recreate"))
     await world.settle(300)
@@ -81,7 +81,7 @@ async def test_nobody_is_evicted_while_new_pods_would_not_get_it(world: World) -
 
 
 @scene(run)
-async def test_nobody_is_evicted_when_the_webhook_is_there_and_not_heard(world: World) -> None:
+async def test_no_pod_is_evicted_when_the_webhook_leaves_new_pods_unchanged(world: World) -> None:
     """Else the new pods would be as far from the recommendation, and evicted again, for ever."""
     await started(world, 4, (MeasuredRecommender, Updater))
     admitting(world, heard=False)
@@ -100,7 +100,7 @@ async def test_nobody_is_evicted_when_the_webhook_is_there_and_not_heard(world: 
 
 @pytest.mark.parametrize("mode", ["Recreate", "InPlaceOrRecreate"])
 @scene(run)
-async def test_pods_that_serve_nobody_are_changed_at_once(world: World, *, mode: str) -> None:
+async def test_unready_pods_are_all_updated_at_once(world: World, *, mode: str) -> None:
     """All run out of memory again and again: none is ready, and none will be until it gets more."""
     await started(world, 3, (MeasuredRecommender, Updater))
     admitting(world)

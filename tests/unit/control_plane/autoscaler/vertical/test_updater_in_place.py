@@ -34,7 +34,7 @@ async def begun(world: World, replicas: int = 4, **spec: Any) -> None:
 
 
 @scene(run)
-async def test_pods_are_resized_a_few_at_a_time_and_nobody_is_evicted(world: World) -> None:
+async def test_pods_are_resized_a_few_at_a_time_without_evictions(world: World) -> None:
     await begun(world)
     await world.settle(70)
     assert (resizes(world), evictions(world)) == (2, 0), "half of the pods at once"
@@ -46,7 +46,7 @@ async def test_pods_are_resized_a_few_at_a_time_and_nobody_is_evicted(world: Wor
 
 
 @scene(run)
-async def test_what_the_node_never_has_is_evicted(world: World) -> None:
+async def test_resize_beyond_node_capacity_falls_back_to_eviction(world: World) -> None:
     def fail(verb: str, resource: str, obj: JsonObject) -> errors.ApiError | None:
         grown = (
             resource == "pods"
@@ -63,7 +63,7 @@ async def test_what_the_node_never_has_is_evicted(world: World) -> None:
 
 
 @scene(run)
-async def test_an_api_server_that_is_away_evicts_nobody(world: World) -> None:
+async def test_transient_resize_error_does_not_cause_an_eviction(world: World) -> None:
     def fail(verb: str, resource: str, obj: JsonObject) -> errors.ApiError | None:
         grown = (
             resource == "pods"
@@ -81,9 +81,7 @@ async def test_an_api_server_that_is_away_evicts_nobody(world: World) -> None:
 
 @pytest.mark.parametrize(("reason", "waits_s"), [("Deferred", 300), ("Infeasible", 0)])
 @scene(run)
-async def test_a_resize_that_does_not_come_gives_way_to_an_eviction(
-    world: World, *, reason: str, waits_s: int
-) -> None:
+async def test_stuck_resize_falls_back_to_eviction(world: World, *, reason: str, waits_s: int) -> None:
     await begun(world)
     await world.settle(70)
     now = rfc3339(world.host.clock.now())
@@ -137,7 +135,7 @@ async def test_a_single_pod_is_resized_only_when_its_workload_may_be_disturbed(
 
 
 @scene(run)
-async def test_the_mode_recommends_as_others_do(world: World) -> None:
+async def test_in_place_mode_still_produces_recommendations(world: World) -> None:
     await begun(world)
     await world.settle(70)
     assert found(world)["status"]["recommendation"]["containerRecommendations"]

@@ -94,7 +94,7 @@ async def test_a_nodes_client_certificate_is_approved_and_signed(cluster: Cluste
 
 
 @scene(world.run)
-async def test_what_nobody_answers_goes_after_a_day(small: World) -> None:
+async def test_pending_csr_is_deleted_after_a_day(small: World) -> None:
     """Without an API server, which would have much to do in a day."""
     small.controllers("certificatesigningrequest-controller")
     pem = csr("a", "system:node:a", organization="system:masters")
@@ -108,7 +108,7 @@ async def test_what_nobody_answers_goes_after_a_day(small: World) -> None:
 
 
 @scene(run)
-async def test_what_people_approve_is_still_checked(cluster: Cluster, *, tmp_path: Path) -> None:
+async def test_manually_approved_csr_is_still_validated_by_the_signer(cluster: Cluster, *, tmp_path: Path) -> None:
     cluster.controllers("certificatesigningrequest-controller", **authority(cluster, tmp_path))
     for name, usages in (("person", ["client auth"]), ("broken", ["client auth", "cert sign"])):
         pem = csr(name, name, organization="")
@@ -155,7 +155,7 @@ def serving(hosts: tuple[str, ...], seen: str = "10.77.3.1", username: str = "sy
         ("system:node:a", ("a",), None, False),
     ],
 )
-def test_a_serving_certificate_is_for_the_node_that_asks(
+def test_serving_csr_must_be_for_the_requesting_node(
     username: str, hosts: tuple[str, ...], of: JsonObject | None, own: bool
 ) -> None:
     parsed = signing.parse(serving(hosts, username=username))
@@ -175,7 +175,7 @@ def test_a_serving_certificate_is_for_the_node_that_asks(
         (("10.77.3.1",), "10.77.3.1", (node("b", "10.77.3.1", ready=False),), ["10.77.3.1"]),
     ],
 )
-def test_it_names_only_the_address_that_the_node_was_seen_at(
+def test_serving_certificate_names_only_the_observed_node_address(
     asked: tuple[str, ...], seen: str, others: tuple[JsonObject, ...], named: list[str]
 ) -> None:
     """Not a Service's, the API server's, another node's, or the machine itself."""
@@ -213,9 +213,7 @@ async def test_a_node_gets_no_certificate_that_passes_for_the_api_server(cluster
 
 
 @scene(run)
-async def test_a_node_behind_a_load_balancer_gets_no_certificate_for_that(
-    cluster: Cluster, *, tmp_path: Path
-) -> None:
+async def test_serving_certificate_excludes_a_load_balancer_address(cluster: Cluster, *, tmp_path: Path) -> None:
     balancer, flags = "192.0.2.5", authority(cluster, tmp_path)
     cluster.controllers("certificatesigningrequest-controller", unproven_addresses=("192.0.2.0/24",), **flags)
     user = User("system:node:a", ("system:nodes",), extra={certificate_requests.ADDRESS: (balancer,)})
@@ -230,7 +228,7 @@ async def test_a_node_behind_a_load_balancer_gets_no_certificate_for_that(
 
 
 @pytest.mark.parametrize("signer", [signing.SERVING_KUBELET, signing.CLIENT_KUBELET])
-def test_a_node_has_one_name(signer: str) -> None:
+def test_csr_with_several_common_names_is_rejected(signer: str) -> None:
     """Clients without a DNS name to look at compare each common name."""
     names = [(NameOID.ORGANIZATION_NAME, "system:nodes"), (NameOID.COMMON_NAME, "system:node:a")]
     subject = x509.Name([x509.NameAttribute(*item) for item in (*names, (NameOID.COMMON_NAME, "kubernetes"))])
@@ -242,7 +240,7 @@ def test_a_node_has_one_name(signer: str) -> None:
         signing.check(signing.parse(request("r", signer, pem, CLIENT_USAGES)), signer)
 
 
-def test_requests_that_are_none() -> None:
+def test_malformed_csrs_are_rejected() -> None:
     for text in ("", "!!", base64.b64encode(b"-----BEGIN CERTIFICATE REQUEST-----").decode()):
         with pytest.raises(signing.RequestError):
             signing.parse({"spec": {"request": text}})

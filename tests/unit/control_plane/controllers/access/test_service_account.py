@@ -40,7 +40,7 @@ async def test_every_namespace_has_a_default_account_and_the_root_ca(world: Worl
 
 
 @scene(run)
-async def test_token_secrets_are_filled_and_go_with_their_account(world: World, *, tmp_path: Path) -> None:
+async def test_token_secrets_are_populated_and_deleted_with_their_account(world: World, *, tmp_path: Path) -> None:
     file = tmp_path / "ca.crt"
     file.write_text("PEM")
     account = {"kind": "ServiceAccount", "metadata": {"name": "robot", "namespace": "default"}}

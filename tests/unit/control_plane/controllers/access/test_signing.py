@@ -34,7 +34,7 @@ CLIENT_USAGES = [
 
 
 @pytest.mark.parametrize("usages", CLIENT_USAGES, ids="+".join)
-def test_who_has_a_signed_client_certificate_can_log_in(tmp_path: Path, usages: list[str]) -> None:
+def test_signed_client_certificate_authenticates_over_tls(tmp_path: Path, usages: list[str]) -> None:
     authority = pki.Authority.create("ca", HOST)
     signer = signing.Signer(authority.certificate, authority.identity.key, HOST)
     key = pki.private_key()
@@ -43,7 +43,7 @@ def test_who_has_a_signed_client_certificate_can_log_in(tmp_path: Path, usages: 
     assert shake_hands(tmp_path, authority, server, pki.KeyPair(certificate, key), "kubernetes") == "jane"
 
 
-def test_a_certificate_says_what_was_asked_for() -> None:
+def test_signed_certificate_has_the_requested_usages_in_upstream_form() -> None:
     """As upstream writes it: no empty key usage, purposes in one order and once, the authority's own identifier."""
     authority = pki.Authority.create("ca", HOST)
     signer = signing.Signer(authority.certificate, authority.identity.key, HOST)
@@ -78,7 +78,9 @@ def _authority_with(identifier: x509.SubjectKeyIdentifier | None) -> tuple[bytes
 
 
 @pytest.mark.parametrize("identifier", [x509.SubjectKeyIdentifier(b"of another kind"), None])
-def test_certificates_name_their_authority_as_it_names_itself(identifier: x509.SubjectKeyIdentifier | None) -> None:
+def test_authority_key_identifier_matches_the_ca_subject_key_identifier(
+    identifier: x509.SubjectKeyIdentifier | None,
+) -> None:
     pem, key = _authority_with(identifier)
     csr = pki.certificate_request(pki.private_key(), "jane")
     signed = x509.load_pem_x509_certificate(

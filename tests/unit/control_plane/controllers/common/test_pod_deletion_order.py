@@ -8,7 +8,7 @@ from tests.sim.virtual import EPOCH_S
 from tests.unit.control_plane.controllers.world import pod
 
 
-def test_restarts_of_sidecars_count_after_those_of_containers() -> None:
+def test_sidecar_restarts_rank_below_container_restarts_in_deletion_order() -> None:
     def made(name: str, own: int, sidecar: int) -> JsonObject:
         spec: JsonObject = {"initContainers": [{"name": "s", "restartPolicy": "Always"}, {"name": "i"}]}
         status = {
@@ -23,7 +23,7 @@ def test_restarts_of_sidecars_count_after_those_of_containers() -> None:
     assert [meta.name(each) for each in order] == ["busy", "sidecar", "calm"]
 
 
-def test_which_pods_go_first() -> None:
+def test_surplus_pods_are_sorted_into_deletion_order() -> None:
     ready = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
     unassigned = pod("unassigned")
     pending = pod("pending", node="n1", status={"phase": "Pending"})

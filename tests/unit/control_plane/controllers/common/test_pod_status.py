@@ -19,7 +19,7 @@ def running(world: World, name: str = "web", **spec: Any) -> JsonObject:
 
 
 @scene(run)
-async def test_a_condition_written_from_a_lagging_cache_undoes_nothing(world: World) -> None:
+async def test_condition_written_from_a_stale_cache_keeps_newer_conditions(world: World) -> None:
     stale = world.api.put("pods", running(world))
     later = {"type": "Ready", "status": "False", "reason": "ContainersNotReady"}
     world.api.change("pods", "default/web", {"status": {"conditions": [later]}})

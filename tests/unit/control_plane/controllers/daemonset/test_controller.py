@@ -38,7 +38,7 @@ def places(world: World) -> dict[str, str]:
 
 
 @scene(run)
-async def test_every_node_gets_one_and_new_nodes_too(world: World) -> None:
+async def test_daemon_pod_runs_on_every_node_including_new_ones(world: World) -> None:
     start(world)
     world.api.put("daemonsets", daemon_set())
     await world.settle()
@@ -112,7 +112,7 @@ async def test_pods_follow_the_nodes_labels_and_taints(world: World) -> None:
 
 
 @scene(run)
-async def test_a_deleted_pod_comes_back_and_superfluous_ones_go(world: World) -> None:
+async def test_deleted_pod_is_recreated_and_duplicates_are_deleted(world: World) -> None:
     start(world, "node-1")
     world.api.put("daemonsets", daemon_set())
     await world.settle()
@@ -129,7 +129,7 @@ async def test_a_deleted_pod_comes_back_and_superfluous_ones_go(world: World) ->
 
 
 @scene(run)
-async def test_failed_pods_are_replaced_with_growing_pauses(world: World) -> None:
+async def test_failed_pods_are_replaced_with_exponential_backoff(world: World) -> None:
     start(world, "node-1")
     world.api.put("daemonsets", daemon_set())
     await world.settle()
@@ -175,7 +175,7 @@ async def test_a_rolling_update_replaces_one_node_after_the_other(world: World) 
 
 
 @scene(run)
-async def test_surging_starts_the_new_before_the_old_goes(world: World) -> None:
+async def test_max_surge_starts_the_new_pod_before_deleting_the_old(world: World) -> None:
     start(world)
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0, "maxSurge": 1}}
     world.api.put("daemonsets", daemon_set(updateStrategy=strategy))
@@ -196,7 +196,7 @@ async def test_surging_starts_the_new_before_the_old_goes(world: World) -> None:
 
 
 @scene(run)
-async def test_on_delete_waits_for_the_user_and_an_update_that_breaks_stops(world: World) -> None:
+async def test_on_delete_waits_for_deletion_and_a_broken_rollout_stalls(world: World) -> None:
     start(world)
     world.api.put("daemonsets", daemon_set(updateStrategy={"type": "OnDelete"}))
     await world.settle()
@@ -231,7 +231,7 @@ async def test_history_is_limited(world: World) -> None:
 
 
 @scene(run)
-async def test_a_watch_that_lags_makes_no_surplus(world: World) -> None:
+async def test_lagging_watch_does_not_create_extra_pods(world: World) -> None:
     for name in ("node-1", "node-2"):
         world.api.put("nodes", node(name))
     manager = world.controllers(NAME)
@@ -247,7 +247,7 @@ async def test_a_watch_that_lags_makes_no_surplus(world: World) -> None:
 
 
 @scene(run)
-async def test_pods_meant_for_a_node_that_is_gone_go(world: World) -> None:
+async def test_pods_for_a_deleted_node_are_deleted(world: World) -> None:
     world.api.put("nodes", node("node-1"))
     world.controllers(NAME)
     world.api.put("daemonsets", daemon_set())
@@ -278,7 +278,7 @@ async def test_an_update_takes_old_pods_from_nodes_that_it_no_longer_tolerates(
 
 
 @scene(run)
-async def test_a_surging_pod_that_moves_stays_until_the_new_one_is_available(world: World) -> None:
+async def test_surge_keeps_a_pod_on_an_excluded_node_until_the_new_one_is_available(world: World) -> None:
     for name in "ab":
         world.api.put("nodes", node(name, taints=[{"key": name, "effect": "NoSchedule"}]))
     world.controllers(NAME)
@@ -308,7 +308,7 @@ async def test_old_pods_that_are_not_ready_count_as_unavailable(world: World) ->
 
 
 @scene(run)
-async def test_a_pod_that_succeeded_is_replaced_and_a_nodes_status_is_no_work(
+async def test_succeeded_pod_is_replaced_and_node_status_updates_trigger_no_sync(
     world: World, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     start(world, "node-1")

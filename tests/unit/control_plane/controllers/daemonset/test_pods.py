@@ -30,7 +30,7 @@ def test_tolerations_are_added_once() -> None:
         ({}, {}, [{"key": "node.kubernetes.io/not-ready", "effect": "NoExecute"}], (True, True)),
     ],
 )
-def test_which_nodes_fit(
+def test_node_fit_decides_should_run_and_should_continue(
     spec: JsonObject, labels: dict[str, str], taints: list[JsonObject], expected: tuple[bool, bool]
 ) -> None:
     made = daemon_set(template={"metadata": {"labels": {"app": "agent"}}, "spec": {"containers": [], **spec}})
@@ -38,5 +38,5 @@ def test_which_nodes_fit(
     assert (found.should_run, found.should_continue) == expected
 
 
-def test_a_pod_without_a_node_is_nobodys() -> None:
+def test_unassigned_pod_has_no_target_node() -> None:
     assert daemon_pods.target_node(pod("x")) == ""

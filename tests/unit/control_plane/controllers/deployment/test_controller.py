@@ -47,7 +47,7 @@ async def started(world: World, **spec: Any) -> None:
 
 
 @scene(run)
-async def test_nothing_is_written_by_what_the_caches_showed_before_the_last_write(world: World) -> None:
+async def test_no_write_is_based_on_a_cache_older_than_the_last_write(world: World) -> None:
     world.api.put("services", {**SERVICE, "metadata": {"name": "web", "namespace": "default"}})
     world.controllers(*NAMES, "endpoints-controller")
     world.kubelet()
@@ -60,7 +60,7 @@ async def test_nothing_is_written_by_what_the_caches_showed_before_the_last_writ
 
 
 @scene(run)
-async def test_a_deployment_comes_up(world: World) -> None:
+async def test_new_deployment_creates_a_replicaset_and_becomes_available(world: World) -> None:
     await started(world)
     [replica_set] = world.api.all("replicasets")
     hash_ = meta.labels(replica_set)["pod-template-hash"]
@@ -86,7 +86,7 @@ async def test_a_deployment_comes_up(world: World) -> None:
 
 
 @scene(run)
-async def test_a_rolling_update_keeps_to_its_limits_all_the_way(world: World) -> None:
+async def test_rolling_update_respects_max_surge_and_max_unavailable(world: World) -> None:
     await started(world)
     least, most = [3], [3]
 
@@ -108,7 +108,7 @@ async def test_a_rolling_update_keeps_to_its_limits_all_the_way(world: World) ->
 
 
 @scene(run)
-async def test_undo_takes_the_old_set_again_with_a_new_revision(world: World) -> None:
+async def test_rollback_reuses_the_old_replicaset_with_a_new_revision(world: World) -> None:
     await started(world)
     set_image(world, "app:2")
     await world.settle(30)
@@ -123,7 +123,7 @@ async def test_undo_takes_the_old_set_again_with_a_new_revision(world: World) ->
 
 
 @scene(run)
-async def test_a_rollout_that_cannot_end_is_overtaken_by_the_next(world: World) -> None:
+async def test_stuck_rollout_is_superseded_by_the_next(world: World) -> None:
     await started(world)
     world.broken_images.add("app:2")
     set_image(world, "app:2")
@@ -174,7 +174,7 @@ async def test_recreate_waits_for_the_last_old_pod(world: World) -> None:
 
 
 @scene(run)
-async def test_a_stuck_rollout_becomes_a_recreation_of_another_size(world: World) -> None:
+async def test_stuck_rollout_can_switch_to_recreate_with_a_new_size(world: World) -> None:
     await started(world)
     world.broken_images.add("app:2")
     set_image(world, "app:2")
@@ -224,7 +224,7 @@ async def test_min_ready_seconds_slows_the_rollout(world: World) -> None:
 
 
 @scene(run)
-async def test_two_templates_with_one_hash_get_two_sets(world: World) -> None:
+async def test_template_hash_collision_increments_collision_count(world: World) -> None:
     manager = world.controllers(*NAMES)
     world.kubelet()
     await world.settle(1)
@@ -273,7 +273,7 @@ async def test_an_orphaned_set_is_adopted(world: World) -> None:
 
 
 @scene(run)
-async def test_pods_on_their_way_out_are_counted(world: World) -> None:
+async def test_terminating_replicas_are_counted(world: World) -> None:
     world.controllers("deployment-controller", "replicaset-controller")
     world.kubelet()
     world.api.put("deployments", deployment())
@@ -290,7 +290,7 @@ async def test_pods_on_their_way_out_are_counted(world: World) -> None:
 
 
 @scene(run)
-async def test_a_deployment_that_selects_everything_is_observed_at_least(world: World) -> None:
+async def test_empty_selector_warns_and_updates_observed_generation(world: World) -> None:
     world.controllers("deployment-controller")
     world.api.put("deployments", deployment(selector={}))
     await world.settle(2)

@@ -68,7 +68,7 @@ def on_seed(seed: int) -> Callable[..., None]:
 @pytest.mark.seeds
 @pytest.mark.parametrize("seed", range(200 if SOAKING else 3))
 @scene("on_seed")
-async def test_whatever_happened_it_ends_as_asked(world: World, *, seed: int) -> None:
+async def test_random_changes_converge_to_the_final_spec(world: World, *, seed: int) -> None:
     choice = random.Random(seed)
     world.controllers("deployment-controller", "replicaset-controller")
     world.kubelet()

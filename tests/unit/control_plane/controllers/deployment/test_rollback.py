@@ -18,7 +18,7 @@ async def ask_to_go_back(world: World, revision: str) -> list[str]:
 
 
 @scene(run)
-async def test_an_annotation_asks_for_an_earlier_revision(world: World) -> None:
+async def test_rollback_annotation_restores_an_earlier_revision(world: World) -> None:
     await started(world)
     world.api.change("deployments", "default/web", {"metadata": {"annotations": {"why": "first"}}})
     await world.settle()

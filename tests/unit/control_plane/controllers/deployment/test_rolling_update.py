@@ -40,7 +40,9 @@ def replica_set(name: str, size: Size) -> JsonObject:
         (2, [(0, 0)], (10, 10), [0]),
     ],
 )
-def test_which_old_sets_shrink(unavailable: int, old: list[Size], new: Size, expected: list[int]) -> None:
+def test_old_replicasets_scale_down_within_max_unavailable(
+    unavailable: int, old: list[Size], new: Size, expected: list[int]
+) -> None:
     sets = [replica_set(f"old-{number}", size) for number, size in enumerate(old)]
     newest = replica_set("young", new)
     steps = scale_down_old_sets(deployment(10, 3, unavailable), [newest, *sets], newest)
@@ -50,6 +52,6 @@ def test_which_old_sets_shrink(unavailable: int, old: list[Size], new: Size, exp
 
 
 @pytest.mark.parametrize(("old", "new", "expected"), [(10, 0, 3), (8, 3, 5), (13, 0, 0), (0, 9, 10), (12, 2, 2)])
-def test_how_far_the_new_set_may_grow(old: int, new: int, expected: int) -> None:
+def test_new_replicaset_scales_up_within_max_surge(old: int, new: int, expected: int) -> None:
     sets = [replica_set("old", (old, old)), replica_set("young", (new, new))]
     assert new_set_replicas(deployment(10, 3, 2), sets, sets[1]) == expected

@@ -19,7 +19,7 @@ from tests.unit.control_plane.scheduler.device_world import CLAIMS, Devices
 
 
 @scene(run)
-async def test_each_template_gives_one_claim_whenever_it_comes(cluster: Cluster) -> None:
+async def test_each_claim_template_yields_one_claim_even_if_created_late(cluster: Cluster) -> None:
     first, long = template("first"), "p." * 100 + "p"
     first["spec"]["metadata"] = {"labels": {"team": "a"}}
     world = await Devices.start(cluster, first, claiming(long, "t:first", "t:second"))
@@ -39,7 +39,7 @@ async def test_each_template_gives_one_claim_whenever_it_comes(cluster: Cluster)
 
 
 @scene(run)
-async def test_a_pod_that_names_its_node_is_reserved_for_and_other_consumers_stay(cluster: Cluster) -> None:
+async def test_claim_is_reserved_for_a_prebound_pod_keeping_other_consumers(cluster: Cluster) -> None:
     pods = claiming("placed", "c", nodeName="a"), claiming("p", "c")
     world = await Devices.start(cluster, resource_slice("a", "d"), claim("c"), *pods)
     consumers = claims.consumers(await world.claim("c"))

@@ -23,7 +23,7 @@ def offered(effect: str) -> JsonObject:
 
 
 @scene(run)
-async def test_pods_go_when_their_tolerations_end_unless_the_taint_went(cluster: Cluster) -> None:
+async def test_device_taint_evicts_pods_when_tolerations_expire_unless_removed(cluster: Cluster) -> None:
     wanted = [claim(name, option(tolerations=own)) for name, own in TOLERATIONS.items()]
     world = await Devices.start(cluster, offered("None"), *wanted, *(claiming(name, name) for name in TOLERATIONS))
 

@@ -42,7 +42,7 @@ async def evict(cluster: Cluster, name: str, **options: Any) -> None:
 
 
 @scene(run)
-async def test_an_evicted_pod_says_why_it_goes(cluster: Cluster) -> None:
+async def test_evicted_pod_gets_the_disruption_target_condition(cluster: Cluster) -> None:
     cluster.controllers("disruption-controller")
     await cluster.settle(1)
     await cluster.create("pods", pod("web", node="a"))
@@ -66,7 +66,7 @@ async def test_an_evicted_pod_says_why_it_goes(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_evictions_wait_for_the_budget_and_fail_with_two(cluster: Cluster) -> None:
+async def test_eviction_respects_the_pdb_and_fails_with_multiple_pdbs(cluster: Cluster) -> None:
     cluster.controllers("disruption-controller")
     await cluster.settle(1)
     for name in ("a", "b"):
@@ -97,7 +97,9 @@ async def test_evictions_wait_for_the_budget_and_fail_with_two(cluster: Cluster)
 
 @pytest.mark.parametrize(("policy", "goes"), [("AlwaysAllow", True), ("IfHealthyBudget", False), (None, False)])
 @scene(run)
-async def test_pods_that_are_not_healthy(cluster: Cluster, *, policy: str | None, goes: bool) -> None:
+async def test_unhealthy_pod_eviction_follows_the_pdb_policy(
+    cluster: Cluster, *, policy: str | None, goes: bool
+) -> None:
     """Of a guarded application that is disrupted already they go only when the budget says so."""
     cluster.controllers("disruption-controller")
     await cluster.settle(1)
@@ -121,7 +123,7 @@ async def test_pods_that_are_not_healthy(cluster: Cluster, *, policy: str | None
 
 
 @scene(run)
-async def test_a_disruption_that_does_not_happen_is_over_after_two_minutes(cluster: Cluster) -> None:
+async def test_stale_disruption_target_is_cleared_after_two_minutes(cluster: Cluster) -> None:
     cluster.controllers("disruption-controller")
     await cluster.settle(1)
     for name, reason in (("spared", "PreemptionByScheduler"), ("by-node", "TerminationByKubelet")):
@@ -140,7 +142,7 @@ async def test_a_disruption_that_does_not_happen_is_over_after_two_minutes(clust
 
 
 @scene(run)
-async def test_a_pod_that_is_bound_is_nominated_no_more(cluster: Cluster) -> None:
+async def test_binding_clears_nominated_node_name(cluster: Cluster) -> None:
     cluster.controllers("serviceaccount-controller")
     await cluster.settle(1)
     await cluster.create("pods", pod("web"))
@@ -155,7 +157,7 @@ async def test_a_pod_that_is_bound_is_nominated_no_more(cluster: Cluster) -> Non
     assert "nominatedNodeName" not in bound["status"]
 
 
-def test_when_a_disruption_is_stale() -> None:
+def test_time_until_a_disruption_target_condition_is_stale() -> None:
     def marked(**parts: Any) -> JsonObject:
         target = {"type": "DisruptionTarget", "status": "True", "lastTransitionTime": "2027-01-15T08:00:00Z"}
         return pod("p", status={"phase": "Running", "conditions": [{**target, **parts.pop("target", {})}]}, **parts)
@@ -168,7 +170,7 @@ def test_when_a_disruption_is_stale() -> None:
 
 
 @scene(run)
-async def test_a_budget_says_how_many_may_go_and_evictions_spend_it(cluster: Cluster) -> None:
+async def test_pdb_status_tracks_allowed_disruptions_and_evictions_consume_them(cluster: Cluster) -> None:
     cluster.controllers("deployment-controller", "replicaset-controller", "disruption-controller")
     cluster.kubelet("a")
     await cluster.settle(1)
@@ -201,7 +203,7 @@ async def test_a_budget_says_how_many_may_go_and_evictions_spend_it(cluster: Clu
     assert await numbers() == (8, 6, 8, 2)
 
 
-def test_what_a_budget_requires() -> None:
+def test_expected_and_desired_healthy_counts_follow_the_pdb_spec() -> None:
     pods = [pod(f"p{number}") for number in range(5)]
     assert disruption.requirement({"minAvailable": 2}, pods, {}) == (5, 2)
     assert disruption.requirement({"minAvailable": "50%"}, pods, {"u": 5}) == (5, 3)
@@ -211,7 +213,7 @@ def test_what_a_budget_requires() -> None:
 
 
 @scene(run)
-async def test_an_empty_selector_guards_every_pod_and_others_conditions_stay(cluster: Cluster) -> None:
+async def test_empty_selector_covers_every_pod_and_foreign_conditions_are_kept(cluster: Cluster) -> None:
     await cluster.create("serviceaccounts", {"metadata": {"name": "default", "namespace": "default"}})
     await cluster.create("pods", pod("web", node="a"))
     await cluster.patch("pods", "default/web", {"status": RUNNING}, "status")
@@ -226,7 +228,7 @@ async def test_an_empty_selector_guards_every_pod_and_others_conditions_stay(clu
 
 
 @scene(run)
-async def test_an_eviction_that_a_failed_sync_stops_is_told_so(cluster: Cluster) -> None:
+async def test_eviction_blocked_by_a_failed_pdb_sync_reports_the_cause(cluster: Cluster) -> None:
     cluster.controllers("disruption-controller")
     await cluster.create(BUDGETS, budget(maxUnavailable=1))
     await cluster.settle()

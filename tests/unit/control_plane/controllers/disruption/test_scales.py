@@ -24,7 +24,7 @@ async def owned(cluster: Cluster, owner: JsonObject, *names: str, ready: bool = 
 
 @pytest.mark.parametrize("kind", ["StatefulSet", "ReplicationController"])
 @scene(run)
-async def test_other_workloads_have_a_scale_too(cluster: Cluster, *, kind: str) -> None:
+async def test_pdb_uses_the_scale_of_statefulsets_and_replication_controllers(cluster: Cluster, *, kind: str) -> None:
     core = kind == "ReplicationController"
     resource = "replicationcontrollers" if core else "statefulsets.apps"
     cluster.controllers("disruption-controller")
@@ -71,7 +71,7 @@ def definition() -> JsonObject:
 
 
 @scene(run)
-async def test_an_owner_of_any_kind_counts_by_its_scale(cluster: Cluster) -> None:
+async def test_pdb_uses_the_scale_subresource_of_a_custom_owner(cluster: Cluster) -> None:
     cluster.controllers("disruption-controller")
     await cluster.create("customresourcedefinitions.apiextensions.k8s.io", definition())
     await cluster.settle(5)
@@ -88,7 +88,7 @@ async def test_an_owner_of_any_kind_counts_by_its_scale(cluster: Cluster) -> Non
 
 
 @scene(run)
-async def test_a_job_has_no_scale_and_says_so(cluster: Cluster) -> None:
+async def test_pdb_reports_that_jobs_have_no_scale_subresource(cluster: Cluster) -> None:
     cluster.controllers("disruption-controller")
     await cluster.settle(1)
     spec = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i:1"}]}

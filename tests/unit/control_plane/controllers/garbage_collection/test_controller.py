@@ -33,7 +33,7 @@ async def family(cluster: Cluster) -> tuple[JsonObject, JsonObject, JsonObject]:
 
 
 @scene(run)
-async def test_what_an_owner_leaves_behind_goes_in_the_background(cluster: Cluster) -> None:
+async def test_background_deletion_collects_dependents(cluster: Cluster) -> None:
     cluster.controllers(GC)
     await family(cluster)
     await cluster.settle()
@@ -45,7 +45,7 @@ async def test_what_an_owner_leaves_behind_goes_in_the_background(cluster: Clust
 
 
 @scene(run)
-async def test_in_the_foreground_dependents_go_first(cluster: Cluster) -> None:
+async def test_foreground_deletion_deletes_dependents_first(cluster: Cluster) -> None:
     cluster.controllers(GC)
     top = await cluster.create("configmaps", config_map("top"))
     await cluster.create("configmaps", config_map("slow", top, finalizers=["example.com/hold"]))
@@ -61,7 +61,7 @@ async def test_in_the_foreground_dependents_go_first(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_orphans_are_cut_loose_and_live(cluster: Cluster) -> None:
+async def test_orphan_deletion_removes_owner_references_and_keeps_dependents(cluster: Cluster) -> None:
     cluster.controllers(GC)
     await family(cluster)
     await cluster.settle()
@@ -73,7 +73,7 @@ async def test_orphans_are_cut_loose_and_live(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_an_owner_that_never_was_is_asked_for_by_uid(cluster: Cluster) -> None:
+async def test_dependent_whose_owner_uid_does_not_match_is_collected(cluster: Cluster) -> None:
     real = await cluster.create("configmaps", config_map("real"))
     impostor = {**real, "metadata": {**real["metadata"], "uid": "00000000-0000-4000-8000-000000000000"}}
     renamed = {**real, "metadata": {**real["metadata"], "name": "other"}}
@@ -86,7 +86,7 @@ async def test_an_owner_that_never_was_is_asked_for_by_uid(cluster: Cluster) -> 
 
 
 @scene(run)
-async def test_one_of_two_owners_is_enough_to_live(cluster: Cluster) -> None:
+async def test_dependent_survives_while_one_of_two_owners_exists(cluster: Cluster) -> None:
     cluster.controllers(GC)
     a = await cluster.create("configmaps", config_map("a"))
     b = await cluster.create("configmaps", config_map("b"))
@@ -103,7 +103,7 @@ async def test_one_of_two_owners_is_enough_to_live(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_owners_of_unknown_kinds_and_cluster_scope(cluster: Cluster) -> None:
+async def test_cluster_scoped_owners_are_followed_and_unknown_kinds_are_not(cluster: Cluster) -> None:
     cluster.controllers(GC)
     node = await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}})
     foreign = {**node, "apiVersion": "example.com/v1", "kind": "Thing"}
@@ -118,7 +118,7 @@ async def test_owners_of_unknown_kinds_and_cluster_scope(cluster: Cluster) -> No
 
 
 @scene(run)
-async def test_a_circle_in_the_foreground_ends(cluster: Cluster) -> None:
+async def test_foreground_deletion_of_an_ownership_cycle_completes(cluster: Cluster) -> None:
     cluster.controllers(GC)
     a = await cluster.create("configmaps", config_map("a"))
     b = await cluster.create("configmaps", config_map("b", a))
@@ -134,7 +134,7 @@ async def test_a_circle_in_the_foreground_ends(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_a_deployment_goes_with_all_its_pods(cluster: Cluster) -> None:
+async def test_deleting_a_deployment_collects_its_replicasets_and_pods(cluster: Cluster) -> None:
     cluster.controllers(GC, "deployment-controller", "replicaset-controller")
     cluster.kubelet("a")
     await cluster.settle(1)
@@ -149,7 +149,7 @@ async def test_a_deployment_goes_with_all_its_pods(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_an_owner_in_another_namespace_is_none_and_that_is_told(cluster: Cluster) -> None:
+async def test_cross_namespace_owner_is_treated_as_absent_with_an_event(cluster: Cluster) -> None:
     cluster.controllers(GC)
     await cluster.create("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "other"}})
     owner = await cluster.create("configmaps", config_map("owner", namespace="other"))
@@ -166,7 +166,7 @@ async def test_an_owner_in_another_namespace_is_none_and_that_is_told(cluster: C
 
 @pytest.mark.parametrize("is_deleted", [False, True])
 @scene(run)
-async def test_what_changes_before_its_deletion_is_judged_anew(cluster: Cluster, *, is_deleted: bool) -> None:
+async def test_object_changed_just_before_collection_is_reevaluated(cluster: Cluster, *, is_deleted: bool) -> None:
     manager = cluster.controllers(GC)
     top, keeper = [await cluster.create("configmaps", config_map(name)) for name in ("top", "keeper")]
     await cluster.create("configmaps", config_map("leaf", top))
@@ -189,7 +189,7 @@ async def test_what_changes_before_its_deletion_is_judged_anew(cluster: Cluster,
 
 
 @scene(run)
-async def test_a_resource_that_cannot_be_listed_holds_nothing_up_for_long(
+async def test_unlistable_resource_does_not_block_collection_for_long(
     cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     listing = Resource.list

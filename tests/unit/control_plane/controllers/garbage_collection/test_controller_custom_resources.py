@@ -49,7 +49,7 @@ async def define(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_owners_and_dependents_may_be_of_a_kind_that_came_later(cluster: Cluster) -> None:
+async def test_garbage_collection_covers_crds_created_after_startup(cluster: Cluster) -> None:
     cluster.controllers("garbage-collector-controller")
     await cluster.settle(2)
     await define(cluster)
@@ -86,7 +86,7 @@ async def test_foreground_and_orphan_deletion_of_custom_resources(cluster: Clust
 
 
 @scene(run)
-async def test_dependents_of_objects_whose_definition_goes_are_collected(cluster: Cluster) -> None:
+async def test_dependents_are_collected_when_their_owners_crd_is_deleted(cluster: Cluster) -> None:
     cluster.controllers("garbage-collector-controller")
     await define(cluster)
     top = await cluster.create(WIDGETS, widget("top"))
@@ -99,7 +99,7 @@ async def test_dependents_of_objects_whose_definition_goes_are_collected(cluster
 
 
 @scene(run)
-async def test_a_namespace_takes_its_custom_resources_along(cluster: Cluster) -> None:
+async def test_namespace_deletion_deletes_its_custom_resources(cluster: Cluster) -> None:
     cluster.controllers("namespace-controller")
     await define(cluster)
     await cluster.create("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "short"}})
@@ -119,7 +119,7 @@ async def test_a_namespace_takes_its_custom_resources_along(cluster: Cluster) ->
 
 
 @scene(run)
-async def test_a_group_that_is_away_is_asked_for_again_ever_less_often(cluster: Cluster) -> None:
+async def test_unavailable_group_is_rediscovered_with_backoff(cluster: Cluster) -> None:
     manager = cluster.controllers("garbage-collector-controller")
     await cluster.settle(2)
     collector = next(each for each in manager.controllers if isinstance(each, GarbageCollector))
@@ -149,7 +149,7 @@ async def test_a_group_that_is_away_is_asked_for_again_ever_less_often(cluster: 
 
 
 @scene(run)
-async def test_a_resource_that_is_away_for_a_while_costs_nobody_its_dependents(cluster: Cluster) -> None:
+async def test_temporarily_unavailable_owner_resource_keeps_its_dependents(cluster: Cluster) -> None:
     manager = cluster.controllers("garbage-collector-controller")
     await define(cluster)
     top = await cluster.create(WIDGETS, widget("top"))

@@ -9,7 +9,7 @@ POD_GC = "pod-garbage-collector-controller"
 
 
 @scene(run)
-async def test_pods_that_nobody_cleans_up(cluster: Cluster) -> None:
+async def test_excess_terminated_orphaned_and_stuck_pods_are_collected(cluster: Cluster) -> None:
     cluster.controllers(POD_GC, terminated_pod_gc_threshold=2)
     await cluster.settle(1)
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "there"}, "spec": {}}
@@ -35,7 +35,7 @@ async def test_pods_that_nobody_cleans_up(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_a_lost_pod_says_why_it_failed(cluster: Cluster) -> None:
+async def test_pod_on_a_deleted_node_fails_with_a_disruption_target_condition(cluster: Cluster) -> None:
     cluster.controllers(POD_GC)
     await cluster.settle(1)
     await cluster.create("pods", pod("lost", node="gone", metadata={"finalizers": ["example.com/hold"]}))

@@ -47,7 +47,7 @@ async def test_a_job_runs_to_completion_and_counts_each_pod_once(cluster: Cluste
 
 
 @scene(run)
-async def test_failures_are_retried_with_growing_pauses_up_to_the_limit(cluster: Cluster) -> None:
+async def test_failed_pods_are_retried_with_backoff_up_to_backoff_limit(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     Kubelet(cluster).exit_code = lambda _pod: 1
     await cluster.create(JOBS, job(backoffLimit=2))
@@ -62,7 +62,7 @@ async def test_failures_are_retried_with_growing_pauses_up_to_the_limit(cluster:
 
 
 @scene(run)
-async def test_pods_that_restart_in_place_count_by_their_restarts(cluster: Cluster) -> None:
+async def test_container_restarts_count_toward_backoff_limit(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     Kubelet(cluster).exit_code = lambda _pod: None
     await cluster.create(JOBS, job(restart="OnFailure", backoffLimit=3))
@@ -84,7 +84,7 @@ async def test_pods_that_restart_in_place_count_by_their_restarts(cluster: Clust
 
 
 @scene(run)
-async def test_a_deadline_ends_the_job_and_its_pods(cluster: Cluster) -> None:
+async def test_active_deadline_fails_the_job_and_deletes_its_pods(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     kubelet = Kubelet(cluster)
     kubelet.exit_code = lambda _pod: None
@@ -103,7 +103,7 @@ async def test_a_deadline_ends_the_job_and_its_pods(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_a_suspended_job_that_has_nothing_to_do_is_complete(cluster: Cluster) -> None:
+async def test_suspended_job_with_zero_completions_is_complete(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     await cluster.create(JOBS, job(suspend=True, completions=0))
     await cluster.settle(3)
@@ -112,7 +112,7 @@ async def test_a_suspended_job_that_has_nothing_to_do_is_complete(cluster: Clust
 
 
 @scene(run)
-async def test_a_suspended_job_gives_up_its_pods_and_begins_anew(cluster: Cluster) -> None:
+async def test_suspend_deletes_pods_and_resume_resets_the_start_time(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     kubelet = Kubelet(cluster)
     kubelet.runs_s = 30
@@ -144,7 +144,7 @@ async def test_a_suspended_job_gives_up_its_pods_and_begins_anew(cluster: Cluste
 
 
 @scene(run)
-async def test_a_work_queue_is_done_when_one_pod_is(cluster: Cluster) -> None:
+async def test_work_queue_job_starts_no_more_pods_after_one_succeeds(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     kubelet = Kubelet(cluster)
     first: list[str] = []
@@ -184,7 +184,7 @@ async def test_parallelism_can_be_changed(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_a_job_that_goes_lets_go_of_its_pods(cluster: Cluster) -> None:
+async def test_deleting_a_job_removes_the_tracking_finalizer_from_its_pods(cluster: Cluster) -> None:
     cluster.controllers("job-controller", "garbage-collector-controller")
     Kubelet(cluster).exit_code = lambda _pod: None
     for name, how in (("first", "Background"), ("second", "Foreground"), ("third", "Orphan")):
@@ -198,7 +198,7 @@ async def test_a_job_that_goes_lets_go_of_its_pods(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_a_job_made_anew_under_its_old_name_starts_from_nothing(cluster: Cluster) -> None:
+async def test_recreated_job_does_not_inherit_failures_or_backoff(cluster: Cluster) -> None:
     """Its failures, pauses and pods are not its predecessor's."""
     cluster.controllers("job-controller", "garbage-collector-controller")
     kubelet = Kubelet(cluster)
@@ -216,7 +216,7 @@ async def test_a_job_made_anew_under_its_old_name_starts_from_nothing(cluster: C
 
 
 @scene(run)
-async def test_orphans_are_adopted_and_strangers_released(cluster: Cluster) -> None:
+async def test_orphans_are_adopted_and_non_matching_pods_released(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     Kubelet(cluster).exit_code = lambda _pod: None
     await cluster.create(JOBS, job(parallelism=1, completions=1))
@@ -247,7 +247,7 @@ async def test_a_job_of_another_controller_is_left_alone(cluster: Cluster) -> No
 
 
 @scene(run)
-async def test_pods_that_cannot_be_made_are_told(cluster: Cluster) -> None:
+async def test_pod_creation_failures_are_reported_and_retried(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     Kubelet(cluster)
     made = job(parallelism=50, completions=50)
@@ -270,9 +270,7 @@ async def test_pods_that_cannot_be_made_are_told(cluster: Cluster) -> None:
 
 @pytest.mark.parametrize("after_s", [0.3, 2.1, 3.0, 3.4, 4.0, 5.2])
 @scene(run)
-async def test_a_controller_that_dies_at_any_moment_loses_and_doubles_nothing(
-    cluster: Cluster, *, after_s: float
-) -> None:
+async def test_controller_crashes_neither_lose_nor_double_count_pods(cluster: Cluster, *, after_s: float) -> None:
     """Its successor counts on: no pod is missed, none is counted twice, none is held for ever."""
     codes = iter([1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0])
     Kubelet(cluster).exit_code = lambda _pod: next(codes, 0)
@@ -290,7 +288,7 @@ async def test_a_controller_that_dies_at_any_moment_loses_and_doubles_nothing(
 
 
 @scene(run)
-async def test_writes_that_fail_are_made_up_for(cluster: Cluster) -> None:
+async def test_job_completes_despite_failed_api_writes(cluster: Cluster) -> None:
     """The controller's API server is cut off between and during its syncs."""
     manager = cluster.controllers("job-controller")
     Kubelet(cluster)
@@ -363,7 +361,7 @@ async def test_pods_that_were_just_deleted_count_as_terminating_and_not_as_ready
 
 
 @scene(run)
-async def test_failures_that_the_policy_ignores_lengthen_the_pauses_too(cluster: Cluster) -> None:
+async def test_ignored_failures_still_increase_the_backoff(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     Kubelet(cluster).exit_code = lambda _pod: 7
     rule = {"action": "Ignore", "onExitCodes": {"operator": "In", "values": [7]}}
@@ -374,7 +372,7 @@ async def test_failures_that_the_policy_ignores_lengthen_the_pauses_too(cluster:
 
 
 @scene(run)
-async def test_the_finalizer_goes_of_a_finished_jobs_pod_and_stays_on_another_kinds(cluster: Cluster) -> None:
+async def test_tracking_finalizer_is_removed_for_finished_jobs_but_not_other_kinds(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     Kubelet(cluster)
     await cluster.create(JOBS, job())
@@ -388,7 +386,7 @@ async def test_the_finalizer_goes_of_a_finished_jobs_pod_and_stays_on_another_ki
 
 
 @scene(run)
-async def test_a_cache_that_does_not_show_the_end_yet_brings_no_further_pod(
+async def test_stale_cache_creates_no_pod_for_a_finished_job(
     cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     watch = Resource.watch

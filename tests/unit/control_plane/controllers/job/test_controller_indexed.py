@@ -17,7 +17,7 @@ async def indexes(cluster: Cluster) -> list[int]:
 
 
 @scene(run)
-async def test_every_index_has_its_pod_and_knows_it(cluster: Cluster) -> None:
+async def test_each_index_gets_a_pod_with_its_completion_index(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     Kubelet(cluster)
     await cluster.create(JOBS, indexed(5, parallelism=2))
@@ -36,7 +36,7 @@ async def test_every_index_has_its_pod_and_knows_it(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_limits_per_index_let_the_others_go_on(cluster: Cluster) -> None:
+async def test_backoff_limit_per_index_lets_other_indexes_continue(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     Kubelet(cluster).exit_code = lambda pod: int(index_of(pod) % 2)
     made = await cluster.create(JOBS, indexed(6, parallelism=6, backoffLimitPerIndex=1))
@@ -58,7 +58,7 @@ async def test_limits_per_index_let_the_others_go_on(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_too_many_failed_indexes_end_the_job(cluster: Cluster) -> None:
+async def test_max_failed_indexes_fails_the_job(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     Kubelet(cluster).exit_code = lambda pod: 1 if index_of(pod) < 2 else None
     await cluster.create(JOBS, indexed(5, parallelism=5, backoffLimitPerIndex=0, maxFailedIndexes=1))
@@ -121,7 +121,7 @@ async def test_a_failure_policy_ignores_disruptions_and_fails_an_index(cluster: 
 
 
 @scene(run)
-async def test_a_success_policy_ends_what_is_still_running(cluster: Cluster) -> None:
+async def test_success_policy_completes_the_job_and_deletes_running_pods(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     Kubelet(cluster).exit_code = lambda pod: 0 if index_of(pod) == 2 else None
     policy = rules({"succeededIndexes": "0", "succeededCount": 1}, {"succeededIndexes": "2"})
@@ -135,7 +135,7 @@ async def test_a_success_policy_ends_what_is_still_running(cluster: Cluster) -> 
 
 
 @scene(run)
-async def test_a_pod_that_ends_is_replaced_when_it_has_ended(cluster: Cluster) -> None:
+async def test_pod_replacement_policy_decides_when_terminating_pods_are_replaced(cluster: Cluster) -> None:
     cluster.controllers("job-controller")
     kubelet = Kubelet(cluster)
     kubelet.exit_code = lambda _pod: None

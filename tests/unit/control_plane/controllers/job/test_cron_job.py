@@ -55,7 +55,7 @@ def set_clock(cluster: Cluster, time: str) -> None:
 
 
 @scene(run)
-async def test_each_time_makes_one_job_and_old_ones_go(cluster: Cluster) -> None:
+async def test_each_scheduled_time_creates_one_job_and_history_is_pruned(cluster: Cluster) -> None:
     cluster.controllers(*CONTROLLERS, "garbage-collector-controller")
     Kubelet(cluster)
     began = minute(cluster)
@@ -79,7 +79,7 @@ async def test_each_time_makes_one_job_and_old_ones_go(cluster: Cluster) -> None
 
 
 @scene(run)
-async def test_failed_jobs_have_a_limit_of_their_own(cluster: Cluster) -> None:
+async def test_failed_jobs_history_limit_is_enforced(cluster: Cluster) -> None:
     cluster.controllers(*CONTROLLERS)
     Kubelet(cluster).exit_code = lambda _pod: 1
     await cluster.create(
@@ -92,7 +92,9 @@ async def test_failed_jobs_have_a_limit_of_their_own(cluster: Cluster) -> None:
 
 @pytest.mark.parametrize(("policy", "jobs"), [("Allow", 3), ("Forbid", 1), ("Replace", 1)])
 @scene(run)
-async def test_what_happens_while_the_last_one_runs(cluster: Cluster, *, policy: str, jobs: int) -> None:
+async def test_concurrency_policy_applies_while_the_previous_job_runs(
+    cluster: Cluster, *, policy: str, jobs: int
+) -> None:
     cluster.controllers(*CONTROLLERS, "garbage-collector-controller")
     Kubelet(cluster).exit_code = lambda _pod: None
     began = minute(cluster)
@@ -111,7 +113,7 @@ async def test_what_happens_while_the_last_one_runs(cluster: Cluster, *, policy:
 
 
 @scene(run)
-async def test_a_forbidden_time_is_made_up_for_when_the_job_ends(cluster: Cluster) -> None:
+async def test_run_skipped_by_forbid_starts_when_the_previous_job_ends(cluster: Cluster) -> None:
     cluster.controllers(*CONTROLLERS)
     kubelet = Kubelet(cluster)
     kubelet.runs_s = 90.0
@@ -122,7 +124,7 @@ async def test_a_forbidden_time_is_made_up_for_when_the_job_ends(cluster: Cluste
 
 
 @scene(run)
-async def test_a_suspended_one_makes_none_and_begins_where_it_is_now(cluster: Cluster) -> None:
+async def test_suspended_cronjob_creates_no_jobs_and_resumes_from_now(cluster: Cluster) -> None:
     cluster.controllers(*CONTROLLERS)
     Kubelet(cluster)
     began = minute(cluster)
@@ -137,7 +139,7 @@ async def test_a_suspended_one_makes_none_and_begins_where_it_is_now(cluster: Cl
 
 
 @scene(run)
-async def test_times_missed_by_a_controller_that_was_away_are_one(cluster: Cluster) -> None:
+async def test_runs_missed_during_controller_downtime_start_only_one_job(cluster: Cluster) -> None:
     first = cluster.controllers(*CONTROLLERS)
     Kubelet(cluster)
     began = minute(cluster)
@@ -154,7 +156,7 @@ async def test_times_missed_by_a_controller_that_was_away_are_one(cluster: Clust
 
 
 @scene(run)
-async def test_what_is_too_late_is_not_begun(cluster: Cluster) -> None:
+async def test_run_past_its_starting_deadline_is_skipped(cluster: Cluster) -> None:
     first = cluster.controllers(*CONTROLLERS)
     await cluster.create(CRON_JOBS, cron_job_of("0 * * * *", startingDeadlineSeconds=600))
     await cluster.settle(5)
@@ -171,7 +173,7 @@ async def test_what_is_too_late_is_not_begun(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_a_new_schedule_does_not_act_backwards(cluster: Cluster) -> None:
+async def test_changed_schedule_does_not_run_for_past_times(cluster: Cluster) -> None:
     cluster.controllers(*CONTROLLERS)
     Kubelet(cluster)
     began = minute(cluster)
@@ -185,7 +187,7 @@ async def test_a_new_schedule_does_not_act_backwards(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_a_job_made_by_hand_is_seen_and_kept_apart(cluster: Cluster) -> None:
+async def test_manually_created_job_gets_an_unexpected_job_event(cluster: Cluster) -> None:
     """As `kubectl create job --from=cronjob/report`."""
     cluster.controllers(*CONTROLLERS)
     Kubelet(cluster)
@@ -201,7 +203,7 @@ async def test_a_job_made_by_hand_is_seen_and_kept_apart(cluster: Cluster) -> No
 
 
 @scene(run)
-async def test_a_job_that_somebody_removed_is_missed(cluster: Cluster) -> None:
+async def test_deleted_active_job_gets_a_missing_job_event(cluster: Cluster) -> None:
     cluster.controllers(*CONTROLLERS, "garbage-collector-controller")
     Kubelet(cluster).exit_code = lambda _pod: None
     await cluster.create(CRON_JOBS, cron_job_of("*/30 * * * *", concurrencyPolicy="Forbid"))
@@ -214,7 +216,7 @@ async def test_a_job_that_somebody_removed_is_missed(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_a_name_that_is_taken_is_not_fought_over(cluster: Cluster) -> None:
+async def test_run_whose_job_name_is_taken_is_skipped(cluster: Cluster) -> None:
     cluster.controllers(*CONTROLLERS)
     Kubelet(cluster)
     began = minute(cluster)
@@ -227,7 +229,7 @@ async def test_a_name_that_is_taken_is_not_fought_over(cluster: Cluster) -> None
 
 
 @scene(run)
-async def test_zones_decide_what_the_time_is(cluster: Cluster) -> None:
+async def test_schedule_uses_the_cronjob_time_zone(cluster: Cluster) -> None:
     cluster.controllers(*CONTROLLERS)
     Kubelet(cluster)
     set_clock(cluster, "03:55")
@@ -242,7 +244,7 @@ async def test_zones_decide_what_the_time_is(cluster: Cluster) -> None:
     assert rfc3339(parse_rfc3339(stamp)).endswith("T04:00:00Z")
 
 
-def test_what_is_due() -> None:
+def test_find_due_returns_the_latest_time_and_flags_too_many_missed() -> None:
     hourly, never = cron.parse("0 * * * *"), cron.parse("0 0 31 2 *")
     zero = parse_rfc3339("2027-01-15T00:00:00Z")
     assert cron_job.find_due(never, zero, zero + 1) is None
@@ -259,14 +261,14 @@ def test_what_is_due() -> None:
     ("now", "due"),
     [("2027-01-08T16:30:00Z", "2027-01-08T14:30:00Z"), ("2027-01-11T06:29:00Z", "2027-01-08T14:30:00Z")],
 )
-def test_the_last_time_of_an_uneven_schedule(now: str, due: str) -> None:
+def test_find_due_handles_an_irregular_schedule(now: str, due: str) -> None:
     schedule = cron.parse("30 6-16/4 * * 1-5", "UTC")
     last = cron_job.find_due(schedule, parse_rfc3339("2027-01-04T06:30:00Z"), parse_rfc3339(now))
     assert last is not None and last.at_s == parse_rfc3339(due)
 
 
 @scene(run)
-async def test_old_jobs_go_and_successes_count_although_a_quota_refuses_the_next(cluster: Cluster) -> None:
+async def test_history_and_last_success_are_updated_when_quota_blocks_the_next_job(cluster: Cluster) -> None:
     cluster.controllers(*CONTROLLERS, "resourcequota-controller")
     Kubelet(cluster)
     metadata, hard = {"name": "jobs", "namespace": "default"}, {"count/jobs.batch": "1"}
@@ -281,7 +283,7 @@ async def test_old_jobs_go_and_successes_count_although_a_quota_refuses_the_next
 
 
 @scene(run)
-async def test_own_jobs_that_the_status_lacks_are_taken_up(cluster: Cluster) -> None:
+async def test_owned_jobs_missing_from_status_are_added_to_active(cluster: Cluster) -> None:
     made, due_s = await cluster.create(CRON_JOBS, cron_job_of()), (minute(cluster) + 1) * 60
     for space in ("default", "kube-public"):
         forgotten = cron_job.new_job(made, due_s)
@@ -297,7 +299,7 @@ async def test_own_jobs_that_the_status_lacks_are_taken_up(cluster: Cluster) -> 
 
 
 @scene(run)
-async def test_a_job_made_by_hand_counts_as_a_success(cluster: Cluster) -> None:
+async def test_manually_created_job_updates_last_successful_time(cluster: Cluster) -> None:
     cluster.controllers(*CONTROLLERS)
     Kubelet(cluster)
     made = await cluster.create(CRON_JOBS, cron_job_of(suspend=True, successfulJobsHistoryLimit=0))

@@ -6,7 +6,7 @@ from argosy.objects.types import JsonObject
 from tests.unit.control_plane.controllers.job.test_controller_indexed import indexed
 
 
-def test_when_a_pod_ended() -> None:
+def test_pod_finish_time_falls_back_from_containers_to_other_timestamps() -> None:
     def pod(*ends: str | None, ready: str = "", deleted: str = "") -> JsonObject:
         states = [{"state": {"terminated": {"finishedAt": end}} if end else {"running": {}}} for end in ends]
         condition = [{"type": "Ready", "status": "False", "lastTransitionTime": ready}] if ready else []

@@ -5,7 +5,7 @@ from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
 
-def test_pauses_grow_to_the_most_and_end_with_a_success() -> None:
+def test_failure_backoff_grows_to_its_maximum_and_resets_on_success() -> None:
     def ended(at_s: int) -> JsonObject:
         stamp = f"2027-01-01T00:{at_s // 60:02}:{at_s % 60:02}Z"
         return {"status": {"containerStatuses": [{"state": {"terminated": {"finishedAt": stamp}}}]}}

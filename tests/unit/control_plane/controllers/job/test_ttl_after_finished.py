@@ -7,7 +7,7 @@ from tests.unit.control_plane.controllers.job.world import JOBS, Kubelet, job
 
 
 @scene(run)
-async def test_finished_jobs_go_when_their_time_is_over(cluster: Cluster) -> None:
+async def test_finished_jobs_are_deleted_after_their_ttl(cluster: Cluster) -> None:
     cluster.controllers("job-controller", "ttl-after-finished-controller", "garbage-collector-controller")
     Kubelet(cluster).exit_code = lambda pod: 1 if "bad" in meta.name(pod) else 0
     for name, spec in (("good", {}), ("bad", {"backoffLimit": 0}), ("kept", {"ttlSecondsAfterFinished": None})):

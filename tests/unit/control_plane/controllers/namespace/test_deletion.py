@@ -15,7 +15,7 @@ from tests.unit.control_plane.controllers.world import replica_set
 
 
 @scene(run)
-async def test_a_namespace_goes_soon_after_the_last_finalizer(cluster: Cluster) -> None:
+async def test_namespace_is_deleted_soon_after_the_last_finalizer_is_removed(cluster: Cluster) -> None:
     cluster.controllers("namespace-controller")
     await cluster.create("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kept"}})
     held = {"name": "x", "namespace": "kept", "finalizers": ["example.com/hold"]}
@@ -56,7 +56,7 @@ async def test_a_full_namespace_is_emptied_in_pages(cluster: Cluster, *, monkeyp
 
 
 @scene(run)
-async def test_a_namespace_empties_pods_first_and_says_what_keeps_it(cluster: Cluster) -> None:
+async def test_namespace_deletes_pods_first_and_reports_remaining_content(cluster: Cluster) -> None:
     cluster.controllers("namespace-controller", "replicaset-controller")
     cluster.kubelet("a")
     await cluster.create("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "prod"}})
@@ -88,7 +88,7 @@ async def test_a_namespace_empties_pods_first_and_says_what_keeps_it(cluster: Cl
     assert await cluster.get("namespaces", "prod") is None
 
 
-def test_a_namespace_counts_what_it_could_not_delete() -> None:
+def test_deletion_errors_are_listed_in_the_content_failure_condition() -> None:
     found = deletion_conditions(Remains(errors=["secrets.: no", "pods.: no"]), "t")
     [failure] = [each for each in found if each["type"] == "NamespaceDeletionContentFailure"]
     assert (failure["status"], failure["reason"], failure["message"]) == (

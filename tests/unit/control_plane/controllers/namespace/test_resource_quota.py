@@ -46,7 +46,7 @@ async def is_refused(cluster: Cluster, plural: str, obj: JsonObject) -> bool:
 
 
 @scene(run)
-async def test_what_is_there_is_counted_and_what_goes_is_given_back(cluster: Cluster) -> None:
+async def test_usage_counts_existing_objects_and_releases_deleted_ones(cluster: Cluster) -> None:
     cluster.controllers(NAME)
     await cluster.settle(2)
     await cluster.create("configmaps", config_map("a"))
@@ -64,7 +64,7 @@ async def test_what_is_there_is_counted_and_what_goes_is_given_back(cluster: Clu
 
 
 @scene(run)
-async def test_finished_pods_are_given_back_and_scopes_are_kept_apart(cluster: Cluster) -> None:
+async def test_finished_pods_release_quota_and_scopes_are_counted_separately(cluster: Cluster) -> None:
     cluster.controllers(NAME)
     await cluster.settle(2)
     await cluster.create("resourcequotas", quota("long", ("NotTerminating",), pods="5"))
@@ -83,7 +83,7 @@ async def test_finished_pods_are_given_back_and_scopes_are_kept_apart(cluster: C
 
 
 @scene(run)
-async def test_a_pod_that_gets_a_deadline_is_given_back_by_the_quota_it_leaves(cluster: Cluster) -> None:
+async def test_pod_given_an_active_deadline_is_released_from_its_old_quota(cluster: Cluster) -> None:
     cluster.controllers(NAME)
     await cluster.settle(2)
     await cluster.create("resourcequotas", quota("long", ("NotTerminating",), pods="5"))
@@ -114,7 +114,7 @@ async def test_custom_resources_are_counted(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_custom_resources_defined_after_the_quota_are_given_back_at_once(cluster: Cluster) -> None:
+async def test_custom_resources_defined_after_the_quota_are_released_at_once(cluster: Cluster) -> None:
     cluster.controllers(NAME)
     await cluster.settle(2)
     await cluster.create("resourcequotas", quota(count__widgets_example_com="1"))
@@ -129,7 +129,7 @@ async def test_custom_resources_defined_after_the_quota_are_given_back_at_once(c
 
 
 @scene(run)
-async def test_a_count_that_was_lost_is_found_again(cluster: Cluster) -> None:
+async def test_periodic_resync_corrects_wrong_usage(cluster: Cluster) -> None:
     cluster.controllers(NAME, resource_quota_sync_period=20.0)
     await cluster.create("resourcequotas", quota(configmaps="5"))
     await cluster.settle(2)
@@ -145,7 +145,7 @@ async def test_a_count_that_was_lost_is_found_again(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_two_api_servers_cannot_overspend(cluster: Cluster) -> None:
+async def test_two_api_servers_cannot_exceed_the_quota(cluster: Cluster) -> None:
     cluster.controllers(NAME)
     await cluster.create("resourcequotas", quota(configmaps="7"))
     await cluster.settle(2)
@@ -170,7 +170,7 @@ async def test_two_api_servers_cannot_overspend(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_a_pod_that_shrinks_gives_back_when_its_node_has_done_it(cluster: Cluster) -> None:
+async def test_downsized_pod_releases_quota_once_the_resize_is_actuated(cluster: Cluster) -> None:
     cluster.controllers(NAME)
     await cluster.settle(2)
     await cluster.create("resourcequotas", quota(requests_cpu="1"))

@@ -25,7 +25,7 @@ def networks(world: World) -> dict[str, list[str]]:
 
 
 @scene(run)
-async def test_each_node_gets_a_network_of_its_own_and_gives_it_back(world: World) -> None:
+async def test_each_node_gets_its_own_pod_cidr_which_is_released_on_deletion(world: World) -> None:
     world.api.put("nodes", node("old", podCIDR="10.244.1.0/24"))
     world.controllers(IPAM, cluster_cidr=("10.244.0.0/22", "fd00::/62"), service_cluster_ip_range=("10.244.2.0/24",))
     for name in ("a", "b"):
@@ -48,7 +48,7 @@ async def test_each_node_gets_a_network_of_its_own_and_gives_it_back(world: Worl
 
 
 @scene(run)
-async def test_a_node_that_comes_back_gets_the_network_that_it_had_unless_somebody_has_it(world: World) -> None:
+async def test_returning_node_gets_its_previous_cidr_if_still_free(world: World) -> None:
     world.controllers(IPAM, cluster_cidr=("10.244.0.0/22",))
     for name in ("a", "b"):
         world.api.put("nodes", node(name))
@@ -71,7 +71,7 @@ async def test_a_node_that_comes_back_gets_the_network_that_it_had_unless_somebo
 
 
 @scene(run)
-async def test_a_stale_cache_gives_no_network_twice(world: World) -> None:
+async def test_stale_cache_does_not_allocate_a_cidr_twice(world: World) -> None:
     """The new leader's cache shows a node before the old leader gave it its network."""
     manager = world.controllers(IPAM, cluster_cidr=("10.244.0.0/16",))
     await world.settle(0)
@@ -86,7 +86,7 @@ async def test_a_stale_cache_gives_no_network_twice(world: World) -> None:
 
 
 @scene(run)
-async def test_a_cache_that_is_behind_its_own_write_frees_no_network(world: World) -> None:
+async def test_cache_lagging_its_own_write_does_not_release_the_cidr(world: World) -> None:
     manager = world.controllers(IPAM, cluster_cidr=("10.244.0.0/23",))
     await world.settle()
     [controller] = manager.controllers
@@ -100,7 +100,7 @@ async def test_a_cache_that_is_behind_its_own_write_frees_no_network(world: Worl
 
 
 @scene(run)
-async def test_a_write_of_unknown_outcome_keeps_its_network_reserved(world: World) -> None:
+async def test_write_of_unknown_outcome_keeps_its_cidr_reserved(world: World) -> None:
     world.controllers(IPAM, cluster_cidr=("10.244.0.0/16",))
     world.api.fail = lambda verb, _resource, obj: (
         errors.timeout("?") if verb == "patch" and meta.name(obj) == "a" else None
@@ -128,7 +128,7 @@ def test_bad_flags_are_refused_by_name() -> None:
             Config(api_servers=("a",), **options).validate()  # type: ignore[arg-type]
 
 
-def test_networks_that_cannot_be_shared_out_are_refused() -> None:
+def test_invalid_cluster_cidrs_are_rejected() -> None:
     with pytest.raises(ValueError, match="does not fit"):
         CidrSet("10.0.0.0/25", 24)
     with pytest.raises(ValueError, match=r"10\.0\.0\.1"):
@@ -136,7 +136,7 @@ def test_networks_that_cannot_be_shared_out_are_refused() -> None:
 
 
 @given(st.lists(st.tuples(st.sampled_from(["allocate", "release", "occupy"]), st.integers(0, 9)), max_size=60))
-def test_no_share_is_held_twice(steps: list[tuple[str, int]]) -> None:
+def test_no_subnet_is_allocated_twice(steps: list[tuple[str, int]]) -> None:
     shares = CidrSet("10.0.0.0/21", 24, ["10.0.3.128/25"])
     held: dict[str, list[object]] = {}
     for step, number in steps:
@@ -163,7 +163,7 @@ def test_no_share_is_held_twice(steps: list[tuple[str, int]]) -> None:
 
 
 @scene(run)
-async def test_a_node_that_found_all_taken_gets_what_another_leaves(world: World) -> None:
+async def test_node_waiting_for_a_cidr_gets_one_that_another_releases(world: World) -> None:
     world.controllers("node-ipam-controller", cluster_cidr=("10.244.0.0/23",))
     for name in ("a", "b", "c"):
         world.api.put("nodes", node(name))
@@ -180,7 +180,7 @@ async def test_a_node_that_found_all_taken_gets_what_another_leaves(world: World
 
 
 @scene(run)
-async def test_a_node_that_is_being_deleted_keeps_its_network(world: World) -> None:
+async def test_terminating_node_keeps_its_cidr(world: World) -> None:
     world.controllers(IPAM, cluster_cidr=("10.244.0.0/24",))
     world.api.put("nodes", node("a"))
     await world.settle()

@@ -66,7 +66,7 @@ def ready_pod(world: World, name: str, node: str, **spec: Any) -> JsonObject:
     return pod(name, node=node, spec={"tolerations": TOLERATIONS, **spec}, **ready_status(world.host))
 
 
-def test_the_periods_are_upstreams() -> None:
+def test_default_periods_and_rates_match_upstream() -> None:
     config = Config(api_servers=("a",))
     assert (config.node_monitor_period, config.node_monitor_grace_period, config.node_startup_grace_period) == (
         5,
@@ -80,7 +80,7 @@ def test_the_periods_are_upstreams() -> None:
 
 
 @scene(run)
-async def test_a_silent_node_is_marked_after_its_grace_and_its_pods_leave_after_their_toleration(
+async def test_unresponsive_node_is_tainted_and_pods_evicted_after_their_toleration(
     world: World,
 ) -> None:
     fleet = Fleet(world, "a", "b", "c")
@@ -118,7 +118,7 @@ async def test_a_silent_node_is_marked_after_its_grace_and_its_pods_leave_after_
 
 
 @scene(run)
-async def test_a_node_that_speaks_again_keeps_its_pods(world: World) -> None:
+async def test_recovered_node_is_untainted_and_keeps_its_pods(world: World) -> None:
     fleet = Fleet(world, "a", "b", "c")
     world.controllers(*NAMES)
     world.api.put("pods", ready_pod(world, "web", "a"))
@@ -136,7 +136,7 @@ async def test_a_node_that_speaks_again_keeps_its_pods(world: World) -> None:
 
 
 @scene(run)
-async def test_a_node_that_says_it_is_not_ready_gets_the_other_taint_and_they_swap(world: World) -> None:
+async def test_not_ready_and_unreachable_taints_follow_the_ready_condition(world: World) -> None:
     fleet = Fleet(world, "a", "b", "c")
     world.controllers(*NAMES)
     await world.settle(60)
@@ -151,7 +151,7 @@ async def test_a_node_that_says_it_is_not_ready_gets_the_other_taint_and_they_sw
 
 
 @scene(run)
-async def test_cordoning_taints_and_foreign_taints_stay(world: World) -> None:
+async def test_cordon_adds_the_unschedulable_taint_and_keeps_other_taints(world: World) -> None:
     Fleet(world, "a")
     mine = [{"key": "dedicated", "value": "x", "effect": "NoSchedule"}]
     world.api.change("nodes", "a", {"spec": {"unschedulable": True, "taints": mine}})
@@ -164,7 +164,7 @@ async def test_cordoning_taints_and_foreign_taints_stay(world: World) -> None:
 
 
 @scene(run)
-async def test_a_node_that_never_spoke_is_lost_after_its_start_up_grace(world: World) -> None:
+async def test_node_that_never_reports_is_marked_after_the_startup_grace_period(world: World) -> None:
     Fleet(world, "a", "b")
     world.api.put("nodes", {"kind": "Node", "metadata": {"name": "new"}, "spec": {}})
     world.controllers(*NAMES)
@@ -176,7 +176,7 @@ async def test_a_node_that_never_spoke_is_lost_after_its_start_up_grace(world: W
 
 
 @scene(run)
-async def test_nodes_are_evicted_one_by_one(world: World) -> None:
+async def test_node_evictions_are_rate_limited(world: World) -> None:
     names = [f"n{number}" for number in range(8)]
     fleet = Fleet(world, *names)
     world.controllers(*NAMES)
@@ -196,7 +196,7 @@ async def test_nodes_are_evicted_one_by_one(world: World) -> None:
 
 
 @scene(run)
-async def test_when_all_nodes_fall_silent_at_once_nothing_is_evicted(world: World) -> None:
+async def test_no_pods_are_evicted_when_all_nodes_are_unreachable(world: World) -> None:
     fleet = Fleet(world, "a", "b", "c")
     world.controllers(*NAMES)
     world.api.put("pods", ready_pod(world, "hasty", "a", tolerations=[]))
@@ -215,7 +215,7 @@ async def test_when_all_nodes_fall_silent_at_once_nothing_is_evicted(world: Worl
 
 
 @scene(run)
-async def test_a_node_whose_conditions_were_taken_away_is_still_watched(world: World) -> None:
+async def test_node_whose_conditions_were_removed_is_still_monitored(world: World) -> None:
     fleet = Fleet(world, "a", "b", "c")
     world.controllers(*NAMES)
     await world.settle(20)

@@ -19,7 +19,7 @@ BY_HAND: JsonObject = {"key": "k", "value": "v", "effect": "NoExecute"}
 
 
 @scene(run)
-async def test_a_taint_without_a_time_is_tolerated_from_when_it_is_seen(world: World) -> None:
+async def test_toleration_of_a_taint_without_time_added_starts_when_first_seen(world: World) -> None:
     world.controllers("taint-eviction-controller")
     world.api.put("nodes", node([]))
     world.api.put("pods", running(world))

@@ -7,7 +7,7 @@ from tests.unit.control_plane.controllers.world import World, replica_set, run
 
 
 @scene(run)
-async def test_one_pod_that_changes_is_counted_without_a_look_at_the_others(world: World, *, monkeypatch) -> None:
+async def test_one_pod_change_does_not_recount_all_pods(world: World, *, monkeypatch) -> None:
     world.controllers("replicaset-controller")
     world.api.put("replicasets", replica_set(replicas=60))
     await world.settle()

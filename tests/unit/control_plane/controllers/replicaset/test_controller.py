@@ -13,7 +13,7 @@ NAME = "replicaset-controller"
 
 
 @scene(run)
-async def test_it_makes_and_removes_pods_and_tells(world: World) -> None:
+async def test_replicaset_creates_and_deletes_pods_with_status_and_events(world: World) -> None:
     world.controllers(NAME)
     world.kubelet()
     world.api.put("replicasets", replica_set())
@@ -53,7 +53,7 @@ async def test_a_lost_pod_is_replaced_and_a_finished_one_too(world: World) -> No
 
 
 @scene(run)
-async def test_a_watch_that_lags_makes_no_surplus(world: World) -> None:
+async def test_lagging_watch_does_not_create_extra_pods(world: World) -> None:
     """The pods' watch is held back while status writes keep waking the controller."""
     manager = world.controllers(NAME)
     await world.settle()
@@ -101,7 +101,7 @@ async def test_a_set_that_was_deleted_meanwhile_adopts_nothing(world: World) -> 
 
 
 @scene(run)
-async def test_failures_are_told_slowly_and_end(world: World) -> None:
+async def test_create_failures_back_off_and_replica_failure_clears_on_recovery(world: World) -> None:
     quota = errors.forbidden("", "pods", "web-x", "exceeded quota")
     world.api.fail = lambda verb, resource, _obj: quota if (verb, resource) == ("create", "pods") else None
     world.controllers(NAME)
@@ -161,7 +161,7 @@ async def test_a_replication_controller_is_served_by_the_same_code(world: World)
 
 
 @scene(run)
-async def test_a_pod_that_never_ends_holds_nothing_up(world: World) -> None:
+async def test_stuck_terminating_pod_is_replaced(world: World) -> None:
     world.controllers("replicaset-controller")
     world.api.put("replicasets", replica_set(replicas=2))
     await world.settle(2)
@@ -177,7 +177,9 @@ async def test_a_pod_that_never_ends_holds_nothing_up(world: World) -> None:
     ("namespace", "wrong"), [("other", {}), ("default", {"name": "a"}), ("default", {"kind": "A"})]
 )
 @scene(run)
-async def test_a_pod_that_has_only_its_uid_is_not_its_own(world: World, *, namespace: str, wrong: JsonObject) -> None:
+async def test_pod_matching_only_the_owner_uid_is_not_counted(
+    world: World, *, namespace: str, wrong: JsonObject
+) -> None:
     owner = meta.owner_reference(world.api.put("replicasets", replica_set(replicas=1)))
     world.api.put("pods", pod("stray", metadata={"namespace": namespace, "ownerReferences": [{**owner, **wrong}]}))
     world.controllers("replicaset-controller")
@@ -186,7 +188,7 @@ async def test_a_pod_that_has_only_its_uid_is_not_its_own(world: World, *, names
 
 
 @scene(run)
-async def test_each_pod_is_available_at_its_own_time(world: World) -> None:
+async def test_min_ready_seconds_is_tracked_per_pod(world: World) -> None:
     world.controllers("replicaset-controller")
     world.api.put("replicasets", replica_set(minReadySeconds=10))
     await world.settle(1)

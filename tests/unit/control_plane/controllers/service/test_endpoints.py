@@ -55,7 +55,7 @@ def shown(world: World) -> dict[str, tuple[bool, bool, bool]]:
 
 
 @scene(run)
-async def test_a_service_gets_its_pods_in_both_forms(world: World) -> None:
+async def test_service_pods_appear_in_endpoints_and_endpointslices(world: World) -> None:
     zone = {"topology.kubernetes.io/zone": "z1"}
     world.api.put("nodes", {"kind": "Node", "metadata": {"name": "node-1", "labels": zone}})
     controllers(world)
@@ -87,7 +87,7 @@ async def test_a_service_gets_its_pods_in_both_forms(world: World) -> None:
 
 
 @scene(run)
-async def test_changes_of_pods_follow(world: World) -> None:
+async def test_endpoints_follow_pod_changes(world: World) -> None:
     controllers(world)
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
@@ -116,7 +116,7 @@ async def test_changes_of_pods_follow(world: World) -> None:
 
 
 @scene(run)
-async def test_pods_of_a_node_that_was_removed_get_no_traffic_though_nobody_deleted_them_yet(world: World) -> None:
+async def test_pods_of_a_deleted_node_are_removed_from_slices(world: World) -> None:
     controllers(world, "endpointslice-controller")
     world.api.put("nodes", {"kind": "Node", "metadata": {"name": "node-2"}})
     world.api.put("services", service())
@@ -165,7 +165,7 @@ async def test_pods_with_other_ports_get_slices_of_their_own(world: World) -> No
 
 
 @scene(run)
-async def test_dual_stack_and_a_family_that_is_given_up(world: World) -> None:
+async def test_dual_stack_has_a_slice_per_family_until_one_is_dropped(world: World) -> None:
     controllers(world)
     world.api.put("services", service(ipFamilies=["IPv4", "IPv6"]))
     made = web_pod(world, "a", "10.244.0.1")
@@ -214,7 +214,7 @@ async def test_one_changed_pod_changes_one_slice_and_nothing_else_makes_writes(w
     assert world.api.revision == revision + 1
 
 
-def test_more_addresses_than_endpoints_hold() -> None:
+def test_endpoints_over_capacity_are_truncated() -> None:
     ready = {"status": {"conditions": [{"type": "Ready", "status": "True"}]}}
     pods = []
     for number in range(1005):
@@ -228,7 +228,7 @@ def test_more_addresses_than_endpoints_hold() -> None:
     assert meta.annotations(built) == {endpoints.OVER_CAPACITY: "truncated"}
 
 
-def test_labels_that_the_controller_owns_are_not_the_services() -> None:
+def test_service_labels_cannot_override_controller_owned_slice_labels() -> None:
     made = service()
     made["metadata"]["labels"] = {endpointslice.SERVICE_LABEL: "evil", "a": "b"}
     assert endpointslice.slice_labels(made)[endpointslice.SERVICE_LABEL] == "web"
@@ -244,7 +244,7 @@ def test_a_headless_pod_without_the_named_port_is_not_in_endpoints() -> None:
 
 
 @scene(run)
-async def test_a_service_that_is_made_anew_takes_over_the_slices(world: World) -> None:
+async def test_recreated_service_adopts_the_existing_slices(world: World) -> None:
     """Else the garbage collector deletes them for their old owner, and traffic has no endpoints for a while."""
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
@@ -271,7 +271,7 @@ async def test_a_headless_service_without_ports_is_written_once(world: World) ->
 
 
 @scene(run)
-async def test_a_sidecar_may_have_the_named_port_and_an_init_container_not(world: World) -> None:
+async def test_named_port_resolves_on_sidecars_but_not_init_containers(world: World) -> None:
     init = {"name": "side", "image": "i", "ports": [{"name": "side", "containerPort": 9000}]}
     world.api.put("services", service(ports=[{"name": "side", "port": 80, "targetPort": "side"}]))
     world.api.put(
@@ -287,7 +287,7 @@ async def test_a_sidecar_may_have_the_named_port_and_an_init_container_not(world
 
 
 @scene(run)
-async def test_endpoints_end_where_a_flapping_pod_ends(world: World) -> None:
+async def test_endpoints_converge_on_the_final_state_of_a_flapping_pod(world: World) -> None:
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
     controllers(world)
@@ -302,7 +302,9 @@ async def test_endpoints_end_where_a_flapping_pod_ends(world: World) -> None:
 
 
 @scene(run)
-async def test_endpoints_that_were_truncated_become_whole(world: World, *, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_truncated_endpoints_recover_when_under_capacity(
+    world: World, *, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(endpoints, "MAX_ADDRESSES", 2)
     world.api.put("services", service())
     for number in (1, 2, 3):
@@ -318,7 +320,7 @@ async def test_endpoints_that_were_truncated_become_whole(world: World, *, monke
 
 
 @scene(run)
-async def test_a_slice_that_somebody_takes_away_by_its_label_is_replaced(world: World) -> None:
+async def test_slice_whose_service_label_is_removed_is_replaced(world: World) -> None:
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
     controllers(world)
@@ -331,7 +333,7 @@ async def test_a_slice_that_somebody_takes_away_by_its_label_is_replaced(world: 
 
 
 @scene(run)
-async def test_a_pods_change_costs_nothing_for_services_that_share_only_a_label(world: World, *, monkeypatch) -> None:
+async def test_pod_change_skips_services_that_share_only_one_selector_label(world: World, *, monkeypatch) -> None:
     looked_at = []
     by_index = Informer.by_index
 
@@ -356,7 +358,7 @@ async def test_a_pods_change_costs_nothing_for_services_that_share_only_a_label(
 
 @pytest.mark.parametrize(("cluster_ip", "wanted"), [("10.96.0.7", "10.244.0.1"), ("fd00:96::7", "fd00::1")])
 @scene(run)
-async def test_a_service_that_names_no_families_has_that_of_its_address(
+async def test_service_without_ip_families_uses_the_family_of_its_cluster_ip(
     world: World, *, cluster_ip: str, wanted: str
 ) -> None:
     controllers(world)
@@ -370,7 +372,7 @@ async def test_a_service_that_names_no_families_has_that_of_its_address(
 
 
 @scene(run)
-async def test_the_endpoints_of_a_large_busy_service_are_written_seldom_and_its_slices_at_once(world: World) -> None:
+async def test_large_service_endpoints_writes_are_batched_but_slices_are_not(world: World) -> None:
     controllers(world)
     world.api.put("services", service())
     for number in range(250):
@@ -387,7 +389,7 @@ async def test_the_endpoints_of_a_large_busy_service_are_written_seldom_and_its_
 
 
 @scene(run)
-async def test_a_pod_makes_work_only_while_it_has_an_address_or_loses_it(world: World, *, monkeypatch) -> None:
+async def test_pod_triggers_a_sync_only_when_it_has_or_loses_an_ip(world: World, *, monkeypatch) -> None:
     controllers(world)
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.0.0.1"))

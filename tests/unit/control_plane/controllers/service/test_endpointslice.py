@@ -8,7 +8,7 @@ from tests.unit.control_plane.controllers.world import World, run
 
 
 @scene(run)
-async def test_pods_of_an_unknown_node_are_not_shown_until_it_is_there(world: World) -> None:
+async def test_pods_on_an_unknown_node_are_omitted_until_the_node_exists(world: World) -> None:
     world.controllers("endpointslice-controller")
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
@@ -19,7 +19,7 @@ async def test_pods_of_an_unknown_node_are_not_shown_until_it_is_there(world: Wo
     assert shown(world) == {"10.244.0.1": (True, True, False)}
 
 
-def test_near_endpoints_are_hinted_at_where_the_service_asks() -> None:
+def test_traffic_distribution_sets_zone_and_node_hints() -> None:
     made = web = {"metadata": {"name": "p", "namespace": "default", "uid": "u"}, "spec": {"nodeName": "n"}}
     made = {**web, "status": {"conditions": [{"type": "Ready", "status": "True"}]}}
 

@@ -64,7 +64,7 @@ async def test_custom_endpoints_are_mirrored_through_create_update_and_delete(wo
 
 
 @scene(run)
-async def test_what_is_not_mirrored(world: World) -> None:
+async def test_mirroring_skips_opted_out_endpoints_and_services_with_selectors(world: World) -> None:
     controllers(world, MIRRORING)
     world.api.put("endpoints", custom("10.0.0.1"))
     await world.settle()
@@ -86,7 +86,7 @@ async def test_what_is_not_mirrored(world: World) -> None:
 
 
 @scene(run)
-async def test_too_many_addresses_are_left_out_and_told_of(world: World) -> None:
+async def test_excess_addresses_are_not_mirrored_and_emit_an_event(world: World) -> None:
     world.controllers(MIRRORING, mirroring_max_endpoints_per_subset=3)
     world.api.put("services", service(selector=None))
     world.api.put("endpoints", custom(*(f"10.0.0.{n}" for n in range(1, 6))))
@@ -105,7 +105,7 @@ def test_the_same_address_in_two_subsets_of_the_same_ports_is_one_endpoint() -> 
 
 
 @scene(run)
-async def test_a_services_end_takes_custom_endpoints_along(world: World) -> None:
+async def test_deleting_a_service_deletes_its_custom_endpoints(world: World) -> None:
     controllers(world, *EVERYTHING)
     world.api.put("endpoints", custom("10.0.0.9", name="alone"))
     world.api.put("services", service(selector=None))
@@ -118,7 +118,7 @@ async def test_a_services_end_takes_custom_endpoints_along(world: World) -> None
 
 
 @scene(run)
-async def test_a_mirror_that_somebody_changes_is_put_right(world: World) -> None:
+async def test_modified_mirror_slice_is_restored(world: World) -> None:
     controllers(world, MIRRORING)
     world.api.put("services", service(selector=None))
     world.api.put("endpoints", custom("10.0.0.1"))
@@ -135,7 +135,7 @@ async def test_a_mirror_that_somebody_changes_is_put_right(world: World) -> None
 
 
 @scene(run)
-async def test_endpoints_that_were_made_anew_unseen_take_over_the_mirror(world: World) -> None:
+async def test_recreated_endpoints_adopt_the_existing_mirror_slice(world: World) -> None:
     controllers(world, MIRRORING)
     world.api.put("services", service(selector=None))
     world.api.put("endpoints", custom("10.0.0.1"))

@@ -140,7 +140,9 @@ def on_lan(body: Any, *nodes: str, pool: tuple[str, ...] = POOL, switched_on: bo
 
 
 @scene(on_lan, "node-1")
-async def test_a_slow_node_gets_more_time(world: World, lan: Lan, *, caplog: pytest.LogCaptureFixture) -> None:
+async def test_address_assignment_succeeds_on_a_slow_node_after_a_timeout(
+    world: World, lan: Lan, *, caplog: pytest.LogCaptureFixture
+) -> None:
     kernel = lan.kernels["node-1"]
 
     async def slowly() -> set[str]:
@@ -171,7 +173,7 @@ async def test_a_service_gets_an_address_and_one_node(world: World, lan: Lan) ->
 
 @pytest.mark.parametrize("how", ["dies", "hangs", "not ready"])
 @scene(on_lan)
-async def test_it_moves_when_its_node_fails_and_never_has_two(world: World, lan: Lan, *, how: str) -> None:
+async def test_address_fails_over_and_is_never_on_two_nodes(world: World, lan: Lan, *, how: str) -> None:
     world.api.put("services", service())
     await world.settle(4.0)
     (before,) = lan.holders("10.77.200.1")
@@ -188,7 +190,7 @@ async def test_it_moves_when_its_node_fails_and_never_has_two(world: World, lan:
 
 
 @scene(on_lan)
-async def test_a_new_leader_knows_nothing_and_takes_nothing_away(world: World, lan: Lan) -> None:
+async def test_leader_change_does_not_move_the_address(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(4.0)
     holders = lan.holders("10.77.200.1")
@@ -199,7 +201,7 @@ async def test_a_new_leader_knows_nothing_and_takes_nothing_away(world: World, l
 
 
 @scene(on_lan)
-async def test_the_pool_ends_and_goes_on(world: World, lan: Lan) -> None:
+async def test_exhausted_pool_reports_an_error_and_reuses_released_addresses(world: World, lan: Lan) -> None:
     for name in ("a", "b", "c"):
         world.api.put("services", service(name))
         await world.settle(3.0)
@@ -213,7 +215,7 @@ async def test_the_pool_ends_and_goes_on(world: World, lan: Lan) -> None:
 
 
 @scene(on_lan)
-async def test_what_is_asked_for_is_given_or_refused(world: World, lan: Lan) -> None:
+async def test_requested_load_balancer_ip_is_assigned_or_rejected(world: World, lan: Lan) -> None:
     world.api.put("services", service("asks", loadBalancerIP="10.77.200.2"))
     await world.settle(3.0)
     world.api.put("services", service("late", loadBalancerIP="10.77.200.2"))
@@ -231,7 +233,7 @@ async def test_what_is_asked_for_is_given_or_refused(world: World, lan: Lan) -> 
 
 
 @scene(on_lan)
-async def test_under_the_local_policy_only_nodes_with_endpoints_answer(world: World, lan: Lan) -> None:
+async def test_local_traffic_policy_announces_only_from_nodes_with_endpoints(world: World, lan: Lan) -> None:
     world.api.put("services", service(externalTrafficPolicy="Local"))
     await world.settle(3.0)
     assert lan.holders("10.77.200.1") == []
@@ -252,7 +254,7 @@ async def test_under_the_local_policy_only_nodes_with_endpoints_answer(world: Wo
 
 
 @scene(on_lan, pool=())
-async def test_without_a_pool_it_stays_pending(world: World, lan: Lan) -> None:
+async def test_service_stays_pending_without_an_address_pool(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(5.0)
     assert found(world) == {**found(world), "status": {"loadBalancer": {}}}
@@ -260,7 +262,7 @@ async def test_without_a_pool_it_stays_pending(world: World, lan: Lan) -> None:
 
 
 @scene(on_lan, "node-1", "node-2")
-async def test_an_excluded_node_never_answers(world: World, lan: Lan) -> None:
+async def test_excluded_node_never_announces_the_address(world: World, lan: Lan) -> None:
     label = {"metadata": {"labels": {"node.kubernetes.io/exclude-from-external-load-balancers": ""}}}
     world.api.change("nodes", "node-1", label)
     world.api.put("services", service())
@@ -270,7 +272,9 @@ async def test_an_excluded_node_never_answers(world: World, lan: Lan) -> None:
 
 @pytest.mark.parametrize(("value", "holders"), [("false", ["node-1"]), ("true", []), ("never", [])])
 @scene(on_lan, "node-1")
-async def test_the_excluding_label_may_say_false(world: World, lan: Lan, *, value: str, holders: list[str]) -> None:
+async def test_exclude_label_set_to_false_does_not_exclude_the_node(
+    world: World, lan: Lan, *, value: str, holders: list[str]
+) -> None:
     world.api.change("nodes", "node-1", {"metadata": {"labels": {load_balancer.EXCLUDE_LABEL: value}}})
     world.api.put("services", service())
     await world.settle(5.0)
@@ -304,12 +308,12 @@ async def test_without_a_pool_a_clouds_finalizer_stays(world: World, lan: Lan) -
 
 
 @scene(on_lan, switched_on=False)
-async def test_switched_off_it_leaves_services_to_a_cloud(world: World, lan: Lan) -> None:
+async def test_disabled_controller_leaves_cloud_services_alone(world: World, lan: Lan) -> None:
     await assert_left_alone(world, of_a_cloud())
 
 
 @scene(on_lan)
-async def test_switched_off_it_gives_up_what_it_has(world: World, lan: Lan) -> None:
+async def test_disabled_controller_releases_its_addresses(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(4.0)
     world.tasks.pop().cancel()
@@ -321,7 +325,7 @@ async def test_switched_off_it_gives_up_what_it_has(world: World, lan: Lan) -> N
 
 
 @scene(on_lan)
-async def test_a_service_that_is_deleted_stays_until_its_node_has_let_go(world: World, lan: Lan) -> None:
+async def test_deleted_service_keeps_its_finalizer_until_the_address_is_released(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(4.0)
     lan.hang(*lan.holders("10.77.200.1"))
@@ -334,7 +338,7 @@ async def test_a_service_that_is_deleted_stays_until_its_node_has_let_go(world: 
 
 
 @scene(on_lan)
-async def test_a_changed_mode_is_put_right_without_moving_the_address(world: World, lan: Lan) -> None:
+async def test_changed_ip_mode_is_restored_without_moving_the_address(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(4.0)
     before = found(world)
@@ -346,7 +350,7 @@ async def test_a_changed_mode_is_put_right_without_moving_the_address(world: Wor
 
 
 @pytest.mark.parametrize(("text", "first", "count"), [("10.0.0.0/29", "10.0.0.1", 6), ("10.0.0.7/32", "10.0.0.7", 1)])
-def test_pools(text: str, first: str, count: int) -> None:
+def test_address_pools_are_parsed(text: str, first: str, count: int) -> None:
     addresses = list(load_balancer.Pool(text))
     assert (addresses[0], len(addresses)) == (first, count)
     assert (
@@ -357,12 +361,12 @@ def test_pools(text: str, first: str, count: int) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "10.0.0.9-10.0.0.1", "10.0.0.1/24", "10.0.0.1-fd00::1", "10.0.0.0/8", "a-b"])
-def test_pools_that_cannot_be(text: str) -> None:
+def test_invalid_address_pools_are_rejected(text: str) -> None:
     with pytest.raises(ValueError, match="load-balancer-pool"):
         Config(api_servers=("x",), load_balancer_pool=(text,)).validate()
 
 
-def test_the_announcement_is_an_arp_request_for_itself() -> None:
+def test_announcement_is_a_gratuitous_arp_request() -> None:
     frame = announcement(bytes.fromhex("020000000001"), "10.77.200.1")
     assert frame.hex() == (
         "ffffffffffff0200000000010806" "0001080006040001" "020000000001" "0a4dc801" "000000000000" "0a4dc801"
@@ -373,7 +377,7 @@ BOTH = {"ipFamilies": ["IPv6", "IPv4"], "ipFamilyPolicy": "RequireDualStack"}
 
 
 @scene(functools.partial(on_lan, pool=(*POOL, "fd00::/64")))
-async def test_each_family_has_its_address_and_one_node_has_both(world: World, lan: Lan) -> None:
+async def test_dual_stack_gets_an_address_per_family_on_the_same_node(world: World, lan: Lan) -> None:
     world.api.put("services", service(**BOTH, loadBalancerIP="FD00::0:7"))
     await world.settle(4.0)
     assert address_of(found(world)) == "fd00::7,10.77.200.1"
@@ -389,7 +393,7 @@ async def test_each_family_has_its_address_and_one_node_has_both(world: World, l
 
 
 @scene(on_lan)
-async def test_a_family_without_a_pool_is_named_unless_it_is_only_preferred(world: World, lan: Lan) -> None:
+async def test_ip_family_without_a_pool_fails_unless_only_preferred(world: World, lan: Lan) -> None:
     world.api.put("services", service("needs", **BOTH))
     world.api.put("services", service("other", ipFamilies=["IPv6"], loadBalancerIP="10.77.200.2"))
     world.api.put("services", service("prefers", **{**BOTH, "ipFamilyPolicy": "PreferDualStack"}))

@@ -30,7 +30,7 @@ async def ready(cluster: Cluster, name: str) -> tuple[str, str]:
 
 
 @scene(run)
-async def test_a_range_stays_while_a_service_has_an_address_of_it(cluster: Cluster) -> None:
+async def test_servicecidr_deletion_waits_while_a_service_uses_it(cluster: Cluster) -> None:
     cluster.controllers("service-cidr-controller")
     await cluster.create(CIDRS, cidr("more", "203.0.113.0/24"))
     await cluster.settle()
@@ -46,7 +46,7 @@ async def test_a_range_stays_while_a_service_has_an_address_of_it(cluster: Clust
 
 
 @scene(run)
-async def test_a_range_goes_when_a_wider_one_covers_its_addresses(cluster: Cluster) -> None:
+async def test_servicecidr_is_deleted_when_a_wider_one_covers_its_addresses(cluster: Cluster) -> None:
     cluster.controllers("service-cidr-controller")
     await cluster.create(CIDRS, cidr("narrow", "203.0.113.0/24"))
     await cluster.settle()

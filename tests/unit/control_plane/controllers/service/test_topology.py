@@ -43,7 +43,7 @@ def hints(slices: list[JsonObject]) -> list[list[str]]:
         ),
     ],
 )
-def test_why_there_can_be_no_hints(ratios: dict[str, float], endpoints: int, message: str) -> None:
+def test_reasons_for_disabling_zone_hints(ratios: dict[str, float], endpoints: int, message: str) -> None:
     with pytest.raises(topology.Unhinted) as caught:
         topology.shares(ratios, endpoints)
     assert str(caught.value) == message
@@ -65,7 +65,7 @@ def test_zones_with_many_endpoints_give_to_those_with_few() -> None:
     assert hints(steps.update) == [["a", "a"], ["b", "c", "a"]]
 
 
-def test_a_slice_with_good_hints_stays_as_it_is_and_others_are_hinted_around_it() -> None:
+def test_slice_with_valid_hints_is_not_rewritten() -> None:
     kept = SlicePlan(create=[ready("a", "a")])
     topology.add_hints(kept, [], topology.shares({"a": 0.5, "b": 0.5}, 2))
     steps = SlicePlan(create=[ready("b", "b")])
@@ -101,7 +101,7 @@ def node(name: str, zone: str, *, cpu: str = "2", is_ready: bool = True, **label
     }
 
 
-def test_zones_count_by_the_processors_of_their_ready_nodes() -> None:
+def test_zones_are_weighted_by_the_cpu_of_their_ready_nodes() -> None:
     """Upstream's TestSetNodes."""
     zones = topology.Zones()
     master = {"node-role.kubernetes.io/control-plane": ""}
@@ -139,7 +139,7 @@ def shown(world: World) -> dict[str, str]:
 
 
 @scene(run)
-async def test_hints_come_with_the_annotation_and_go_with_a_zone(world: World) -> None:
+async def test_hints_are_enabled_by_annotation_and_dropped_when_a_zone_is_lost(world: World) -> None:
     for name, zone in (("node-1", "a"), ("node-2", "b")):
         world.api.put("nodes", node(name, zone))
     world.controllers("endpointslice-controller")

@@ -10,7 +10,7 @@ from tests.unit.control_plane.controllers.world import World, run
 
 
 @scene(run)
-async def test_the_time_of_the_change_is_told(world: World) -> None:
+async def test_last_change_trigger_time_annotation_is_set(world: World) -> None:
     controllers(world)
     world.api.put("services", service())
     await world.settle()

@@ -53,7 +53,7 @@ async def taken(cluster: Cluster, name: str) -> JsonObject:
 
 
 @scene(run)
-async def test_a_snapshot_from_its_making_to_its_end(cluster: Cluster) -> None:
+async def test_snapshot_lifecycle_from_creation_to_deletion(cluster: Cluster) -> None:
     await begin(cluster)
     parameters = {f"{SECRET}name": "${volumesnapshot.name}-key", f"{SECRET}namespace": "${volumesnapshot.namespace}"}
     await cluster.create(CLASSES, snapshot_class("disks", DRIVER, default=True, parameters=parameters))
@@ -97,7 +97,7 @@ async def test_a_snapshot_from_its_making_to_its_end(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_what_a_snapshot_lacks_is_in_its_status_until_it_comes(cluster: Cluster) -> None:
+async def test_snapshot_status_reports_missing_prerequisites_until_they_exist(cluster: Cluster) -> None:
     await begin(cluster)
     await cluster.create(SNAPSHOTS, snapshot("s", "data"))
     await cluster.create(SNAPSHOTS, snapshot("typo", "dta"))
@@ -122,7 +122,7 @@ async def test_what_a_snapshot_lacks_is_in_its_status_until_it_comes(cluster: Cl
 
 
 @scene(run)
-async def test_a_content_made_by_hand_goes_to_the_snapshot_that_it_names(cluster: Cluster) -> None:
+async def test_pre_provisioned_content_binds_to_the_snapshot_it_references(cluster: Cluster) -> None:
     await begin(cluster)
     made = await cluster.create(SNAPSHOTS, snapshot("s", content="old"))
     await cluster.create(SNAPSHOTS, snapshot("other", content="old"))
@@ -142,7 +142,7 @@ async def test_a_content_made_by_hand_goes_to_the_snapshot_that_it_names(cluster
 
 
 @scene(run)
-async def test_a_snapshot_whose_content_was_torn_away_is_not_taken_again(cluster: Cluster) -> None:
+async def test_snapshot_whose_content_was_deleted_is_not_taken_again(cluster: Cluster) -> None:
     await begin(cluster)
     await cluster.create(CLASSES, snapshot_class("disks", DRIVER, default=True))
     name = meta.name(await taken(cluster, "s"))
@@ -155,7 +155,7 @@ async def test_a_snapshot_whose_content_was_torn_away_is_not_taken_again(cluster
 
 
 @scene(run)
-async def test_it_gives_way_while_upstreams_controller_holds_its_lease(cluster: Cluster) -> None:
+async def test_controller_yields_while_the_upstream_controller_holds_its_lease(cluster: Cluster) -> None:
     await begin(cluster)
     await cluster.create(CLASSES, snapshot_class("disks", DRIVER, default=True))
     spec = {"holderIdentity": "a", "leaseDurationSeconds": 15, "renewTime": rfc3339_micro(cluster.host.clock.now())}
@@ -171,7 +171,7 @@ async def test_it_gives_way_while_upstreams_controller_holds_its_lease(cluster: 
 
 
 @scene(run)
-async def test_it_goes_on_when_the_definitions_are_made_anew(cluster: Cluster) -> None:
+async def test_controller_keeps_working_after_its_crds_are_recreated(cluster: Cluster) -> None:
     await begin(cluster, "garbage-collector-controller")
     for each in (SNAPSHOTS, CONTENTS, CLASSES):
         await cluster.client.customresourcedefinitions.delete(each)
@@ -184,7 +184,7 @@ async def test_it_goes_on_when_the_definitions_are_made_anew(cluster: Cluster) -
 
 
 @scene(run)
-async def test_the_definitions_refuse_what_upstreams_do(cluster: Cluster) -> None:
+async def test_snapshot_crds_validate_like_upstream(cluster: Cluster) -> None:
     await define(cluster)
     await cluster.create(SNAPSHOTS, snapshot("s", "data"))
     for spec, message in (

@@ -73,7 +73,7 @@ async def test_pods_come_in_order_with_names_labels_and_volumes(world: World) ->
 
 
 @scene(run)
-async def test_scaling_down_goes_from_the_top_one_by_one_and_keeps_claims(world: World) -> None:
+async def test_scale_down_deletes_highest_ordinals_first_and_keeps_pvcs(world: World) -> None:
     start(world)
     world.api.put("statefulsets", stateful_set(volumeClaimTemplates=[CLAIM]))
     await world.settle(10)
@@ -91,7 +91,7 @@ async def test_scaling_down_goes_from_the_top_one_by_one_and_keeps_claims(world:
 
 
 @scene(run)
-async def test_nothing_moves_while_a_pod_is_not_ready(world: World) -> None:
+async def test_ordered_ready_blocks_while_a_pod_is_not_ready(world: World) -> None:
     start(world)
     world.broken_images.add("bad")
     world.api.put("statefulsets", stateful_set(image="bad"))
@@ -117,7 +117,7 @@ async def test_parallel_makes_and_removes_all_at_once_ready_or_not(world: World)
 
 
 @scene(run)
-async def test_a_lost_or_finished_pod_comes_again_under_its_name(world: World) -> None:
+async def test_deleted_or_finished_pod_is_recreated_with_the_same_name(world: World) -> None:
     start(world)
     world.api.put("statefulsets", stateful_set())
     await world.settle(10)
@@ -132,7 +132,7 @@ async def test_a_lost_or_finished_pod_comes_again_under_its_name(world: World) -
 
 
 @scene(run)
-async def test_no_second_pod_of_an_ordinal_while_the_first_ends(world: World) -> None:
+async def test_pod_is_not_recreated_while_its_predecessor_is_terminating(world: World) -> None:
     world.controllers(NAME)
     world.api.put("statefulsets", stateful_set(replicas=1))
     await world.settle()
@@ -146,7 +146,7 @@ async def test_no_second_pod_of_an_ordinal_while_the_first_ends(world: World) ->
 
 
 @scene(run)
-async def test_a_new_template_rolls_from_the_top_and_back_again(world: World) -> None:
+async def test_rolling_update_runs_in_reverse_ordinal_order_and_rolls_back(world: World) -> None:
     start(world)
     world.api.put("statefulsets", stateful_set())
     await world.settle(10)
@@ -195,7 +195,7 @@ async def test_partition_and_on_delete_hold_pods_back(world: World) -> None:
 
 
 @scene(run)
-async def test_max_unavailable_takes_several_at_once(world: World) -> None:
+async def test_max_unavailable_updates_several_pods_at_once(world: World) -> None:
     start(world)
     rolling = {"type": "RollingUpdate", "rollingUpdate": {"partition": 0, "maxUnavailable": "50%"}}
     world.api.put("statefulsets", stateful_set(replicas=4, podManagementPolicy="Parallel", updateStrategy=rolling))
@@ -208,7 +208,7 @@ async def test_max_unavailable_takes_several_at_once(world: World) -> None:
 
 
 @scene(run)
-async def test_an_update_that_breaks_stops_and_parallel_sets_recover(world: World) -> None:
+async def test_broken_rollout_stalls_and_parallel_sets_recover(world: World) -> None:
     start(world)
     world.broken_images.add("bad")
     world.api.put("statefulsets", stateful_set(podManagementPolicy="Parallel"))
@@ -234,7 +234,7 @@ async def test_min_ready_seconds_delay_the_next_pod(world: World) -> None:
 
 
 @scene(run)
-async def test_ordinals_may_start_elsewhere(world: World) -> None:
+async def test_start_ordinal_is_honored(world: World) -> None:
     start(world)
     world.api.put("statefulsets", stateful_set(replicas=2, ordinals={"start": 5}))
     await world.settle(10)
@@ -245,7 +245,7 @@ async def test_ordinals_may_start_elsewhere(world: World) -> None:
 
 
 @scene(run)
-async def test_history_is_limited_and_keeps_what_pods_use(world: World) -> None:
+async def test_revision_history_is_limited_but_keeps_revisions_in_use(world: World) -> None:
     start(world)
     world.api.put("statefulsets", stateful_set(replicas=1, revisionHistoryLimit=1))
     for number in range(2, 6):
@@ -257,7 +257,7 @@ async def test_history_is_limited_and_keeps_what_pods_use(world: World) -> None:
 
 
 @scene(run)
-async def test_a_revision_of_that_name_of_another_owner_is_avoided(world: World) -> None:
+async def test_revision_name_collision_increments_collision_count(world: World) -> None:
     set_ = world.api.put("statefulsets", stateful_set(replicas=1))
     from argosy.control_plane.controllers.common import controller_revisions
 
@@ -275,7 +275,7 @@ async def test_a_revision_of_that_name_of_another_owner_is_avoided(world: World)
 
 
 @scene(run)
-async def test_orphans_of_its_names_are_adopted_and_others_left_alone(world: World) -> None:
+async def test_orphans_with_matching_names_are_adopted_and_others_are_not(world: World) -> None:
     orphan = pod("db-0", labels={"app": "db"}, node="node-1")
     stranger = pod("other", labels={"app": "db"}, node="node-1")
     for each in (orphan, stranger):
@@ -295,7 +295,7 @@ async def test_orphans_of_its_names_are_adopted_and_others_left_alone(world: Wor
 
 @pytest.mark.parametrize("deleted", [False, True])
 @scene(run)
-async def test_retention_policy_gives_claims_their_owners(world: World, *, deleted: bool) -> None:
+async def test_pvc_retention_policy_sets_owner_references(world: World, *, deleted: bool) -> None:
     start(world)
     policy = {"whenDeleted": "Delete" if deleted else "Retain", "whenScaled": "Delete"}
     world.api.put(
@@ -333,7 +333,7 @@ async def test_retention_policy_gives_claims_their_owners(world: World, *, delet
 
 
 @scene(run)
-async def test_a_claim_that_cannot_be_made_is_told_and_tried_again(world: World) -> None:
+async def test_failed_pvc_creation_is_reported_and_retried(world: World) -> None:
     start(world)
     refused = errors.forbidden("", "persistentvolumeclaims", "data-db-0", "exceeded quota")
 
@@ -353,7 +353,7 @@ async def test_a_claim_that_cannot_be_made_is_told_and_tried_again(world: World)
 
 
 @scene(run)
-async def test_a_claim_that_went_missing_is_made_again_for_a_pending_pod(world: World) -> None:
+async def test_missing_pvc_is_recreated_for_a_pending_pod(world: World) -> None:
     world.controllers(NAME)
     world.api.put("statefulsets", stateful_set(replicas=1, volumeClaimTemplates=[CLAIM]))
     await world.settle()
@@ -363,7 +363,7 @@ async def test_a_claim_that_went_missing_is_made_again_for_a_pending_pod(world: 
 
 
 @scene(run)
-async def test_labels_that_make_a_member_are_put_back(world: World) -> None:
+async def test_pod_identity_labels_are_restored(world: World) -> None:
     start(world)
     world.api.put("statefulsets", stateful_set(replicas=1))
     await world.settle(10)
@@ -375,7 +375,7 @@ async def test_labels_that_make_a_member_are_put_back(world: World) -> None:
 
 
 @scene(run)
-async def test_a_set_that_is_being_deleted_only_counts(world: World) -> None:
+async def test_terminating_statefulset_only_updates_its_status(world: World) -> None:
     start(world)
     world.api.put("statefulsets", stateful_set(replicas=2))
     await world.settle(10)
@@ -414,7 +414,7 @@ async def test_a_default_that_a_later_release_adds_starts_no_rollout(world: Worl
 
 
 @scene(run)
-async def test_a_claim_that_another_controls_is_left_to_it_and_that_is_told(world: World) -> None:
+async def test_pvc_with_another_controller_is_left_alone_with_an_event(world: World) -> None:
     start(world)
     labelled = {**CLAIM, "metadata": {"name": "data", "labels": {"tier": "fast"}}}
     policy = {"whenDeleted": "Delete"}

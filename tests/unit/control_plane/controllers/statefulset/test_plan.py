@@ -53,7 +53,7 @@ def made_pods(set_: JsonObject, revision: str, states: str) -> list[JsonObject]:
         ("ppd", 0, "Parallel", ["delete db-1", "delete db-0"]),
     ],
 )
-def test_plans(states: str, replicas: int, policy: str, expected: list[str]) -> None:
+def test_plan_gives_the_expected_pod_actions(states: str, replicas: int, policy: str, expected: list[str]) -> None:
     set_ = stateful_set(replicas=replicas, podManagementPolicy=policy)
     set_["metadata"]["uid"] = "s"
     revision = {"metadata": {"name": "r1"}, "data": {"spec": {"template": set_["spec"]["template"]}}}

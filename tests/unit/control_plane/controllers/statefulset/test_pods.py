@@ -24,7 +24,7 @@ THING_OWNS = {"apiVersion": "x/v1", "kind": "Thing", "name": "t", "uid": "u", "c
         ([{**SET_OWNS, "uid": "an older set"}], None),
     ],
 )
-def test_owners_of_a_claim_that_goes_with_its_set(before: list, after: list[str] | None) -> None:
+def test_pvc_owner_references_under_the_delete_retention_policy(before: list, after: list[str] | None) -> None:
     """As upstream's `isClaimOwnerUpToDate` and `updateClaimOwnerRefForSetAndPod`."""
     set_ = stateful_set(persistentVolumeClaimRetentionPolicy={"whenDeleted": "Delete", "whenScaled": "Delete"})
     set_["metadata"]["uid"] = "s"
@@ -34,7 +34,7 @@ def test_owners_of_a_claim_that_goes_with_its_set(before: list, after: list[str]
     assert owners is None or all(each["controller"] for each in owners if each["uid"] == "s")
 
 
-def test_names_and_ordinals() -> None:
+def test_pod_name_is_parsed_into_parent_and_ordinal() -> None:
     assert stateful_pods.parent_and_ordinal("a-b-12") == ("a-b", 12)
     assert stateful_pods.parent_and_ordinal("a-99999999999") == ("", -1)
     assert stateful_pods.parent_and_ordinal("a-9999999999") == ("a", -1)

@@ -95,7 +95,7 @@ def shown(manager: ControllerManager) -> str:
 
 
 @scene(run)
-async def test_a_volume_is_attached_for_its_pods_and_detached_when_the_node_lets_go(cluster: Cluster) -> None:
+async def test_volume_is_attached_for_its_pods_and_detached_once_unmounted(cluster: Cluster) -> None:
     manager = await begin(cluster)
     assert await states(cluster) == {}
     await start(cluster, "p", "a")
@@ -122,7 +122,7 @@ async def test_a_volume_is_attached_for_its_pods_and_detached_when_the_node_lets
 
 
 @scene(run)
-async def test_a_volume_of_one_node_waits_until_the_other_has_given_it_up(cluster: Cluster) -> None:
+async def test_single_node_volume_attaches_only_after_detaching_from_the_other(cluster: Cluster) -> None:
     await begin(cluster)
     await mounted(cluster)
     await start(cluster, "q", "b")
@@ -140,7 +140,7 @@ async def test_a_volume_of_one_node_waits_until_the_other_has_given_it_up(cluste
 
 
 @pytest.mark.parametrize(("mode", "count"), [("ReadWriteOnce", 1), ("ReadWriteMany", 2)])
-def test_nodes_that_want_a_volume_at_the_same_moment(mode: str, count: int) -> None:
+def test_simultaneous_attach_requests_respect_the_access_mode(mode: str, count: int) -> None:
     async def test(cluster: Cluster) -> None:
         await cluster.crash(await begin(cluster, mode))
         await start(cluster, "p", "a")
@@ -153,7 +153,7 @@ def test_nodes_that_want_a_volume_at_the_same_moment(mode: str, count: int) -> N
 
 
 @pytest.mark.parametrize("loss", ["not ready", "deleted", "never forced"])
-def test_a_lost_node_keeps_a_volume_for_six_minutes(loss: str) -> None:
+def test_volume_on_a_lost_node_is_force_detached_after_six_minutes(loss: str) -> None:
     async def test(cluster: Cluster) -> None:
         manager = await begin(cluster, disable_force_detach_on_timeout=loss == "never forced")
         await mounted(cluster)
@@ -172,7 +172,7 @@ def test_a_lost_node_keeps_a_volume_for_six_minutes(loss: str) -> None:
 
 
 @scene(run)
-async def test_a_node_that_is_out_of_service_loses_its_volumes_at_once(cluster: Cluster) -> None:
+async def test_out_of_service_node_has_its_volumes_detached_at_once(cluster: Cluster) -> None:
     manager = await begin(cluster)
     await mounted(cluster)
     taint = {"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}
@@ -185,7 +185,7 @@ async def test_a_node_that_is_out_of_service_loses_its_volumes_at_once(cluster: 
 
 
 @scene(run)
-async def test_a_use_that_the_cache_does_not_show_yet_keeps_the_volume(cluster: Cluster) -> None:
+async def test_volume_in_use_is_not_detached_because_of_a_stale_cache(cluster: Cluster) -> None:
     manager = await begin(cluster)
     await start(cluster, "p", "a")
     await attacher_says(cluster, "a", attached=True)
@@ -215,7 +215,7 @@ async def test_a_pod_that_comes_during_detachment_gets_a_new_attachment(cluster:
 
 
 @scene(run)
-async def test_a_new_manager_takes_over_what_it_finds_and_leaves_others_attachments(cluster: Cluster) -> None:
+async def test_new_manager_adopts_existing_attachments_and_leaves_foreign_ones(cluster: Cluster) -> None:
     manager = await begin(cluster, "ReadWriteMany")
     await mounted(cluster)
     await start(cluster, "q", "b")
@@ -242,7 +242,7 @@ async def test_a_volume_is_detached_after_its_objects_are_gone(cluster: Cluster)
 
 
 @scene(run)
-async def test_pods_hear_of_an_attacher_that_fails_or_is_silent(cluster: Cluster) -> None:
+async def test_failing_or_unresponsive_attacher_emits_pod_events(cluster: Cluster) -> None:
     await begin(cluster)
     await start(cluster, "p", "a")
     await cluster.settle(121)
@@ -254,7 +254,7 @@ async def test_pods_hear_of_an_attacher_that_fails_or_is_silent(cluster: Cluster
 
 
 @scene(run)
-async def test_a_driver_that_needs_no_attachment_gets_none_even_if_it_says_so_late(cluster: Cluster) -> None:
+async def test_attach_required_false_gets_no_attachment_even_if_set_late(cluster: Cluster) -> None:
     await begin(cluster)
     await start(cluster, "p", "a")
     assert await states(cluster) == {"a": "attaching"}
@@ -267,7 +267,7 @@ async def test_a_driver_that_needs_no_attachment_gets_none_even_if_it_says_so_la
 
 
 @scene(run)
-async def test_a_volume_that_failed_to_detach_is_not_taken_for_attached(cluster: Cluster) -> None:
+async def test_volume_that_failed_to_detach_is_not_reported_as_attached(cluster: Cluster) -> None:
     await begin(cluster)
     await start(cluster, "p", "a")
     await attacher_says(cluster, "a", attached=True)
@@ -278,7 +278,7 @@ async def test_a_volume_that_failed_to_detach_is_not_taken_for_attached(cluster:
 
 
 @scene(run)
-async def test_a_volume_is_detached_when_its_claim_goes_before_its_pod(cluster: Cluster) -> None:
+async def test_volume_is_detached_when_its_pvc_is_deleted_before_its_pod(cluster: Cluster) -> None:
     await begin(cluster)
     await mounted(cluster)
     await cluster.delete(PVCS, "default/c")
@@ -291,7 +291,7 @@ async def test_a_volume_is_detached_when_its_claim_goes_before_its_pod(cluster: 
 
 
 @scene(run)
-async def test_a_driver_that_needs_attachments_no_more_loses_those_of_running_pods(cluster: Cluster) -> None:
+async def test_attach_required_turning_false_detaches_volumes_of_running_pods(cluster: Cluster) -> None:
     manager = await begin(cluster)
     await mounted(cluster)
     await cluster.create(DRIVERS, {"metadata": {"name": DRIVER}, "spec": {"attachRequired": False}})

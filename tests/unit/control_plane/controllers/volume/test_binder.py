@@ -59,7 +59,7 @@ async def phase(cluster: Cluster, name: str) -> str:
 
 
 @scene(run)
-async def test_the_smallest_volume_that_will_do_is_bound(cluster: Cluster) -> None:
+async def test_smallest_matching_pv_is_bound(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     for name, size in (("big", "10Gi"), ("fit", "2Gi"), ("small", "500Mi")):
         await cluster.create(PVS, volume(name, size))
@@ -87,7 +87,7 @@ async def test_the_smallest_volume_that_will_do_is_bound(cluster: Cluster) -> No
 
 
 @scene(run)
-async def test_no_volume_is_given_away_twice(cluster: Cluster) -> None:
+async def test_no_pv_is_bound_to_two_pvcs(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     for number in range(5):
         await cluster.create(PVS, volume(f"v{number}"))
@@ -103,7 +103,7 @@ async def test_no_volume_is_given_away_twice(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_selectors_and_names_on_either_side(cluster: Cluster) -> None:
+async def test_binding_honors_selectors_volume_name_and_claim_ref(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     labelled = volume("labelled")
     labelled["metadata"]["labels"] = {"kind": "fast"}
@@ -132,7 +132,7 @@ async def test_selectors_and_names_on_either_side(cluster: Cluster) -> None:
 
 
 @scene("with_tokens")
-async def test_claims_of_a_class_wait_for_its_provisioner_and_for_their_pod(cluster: Cluster) -> None:
+async def test_pvcs_wait_for_their_provisioner_and_first_consumer(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     await cluster.create(CLASSES, storage_class("now"))
     await cluster.create(CLASSES, storage_class("later", storage.WAIT_FOR_FIRST_CONSUMER))
@@ -193,7 +193,7 @@ async def test_the_default_class_is_given_at_once_or_as_soon_as_there_is_one(clu
 
 
 @scene(run)
-async def test_a_lost_volume_and_a_released_one(cluster: Cluster) -> None:
+async def test_released_pvs_follow_their_reclaim_policy(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     for name, policy in (("keep", "Retain"), ("drop", "Delete"), ("clean", "Recycle")):
         await cluster.create(
@@ -223,7 +223,7 @@ async def test_a_lost_volume_and_a_released_one(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_a_claim_loses_its_volume(cluster: Cluster) -> None:
+async def test_pvc_becomes_lost_when_its_pv_is_deleted(cluster: Cluster) -> None:
     manager = cluster.controllers(*NAMES)
     await cluster.create(PVS, volume("v"))
     await cluster.create(PVCS, claim("c"))
@@ -241,7 +241,7 @@ async def test_a_claim_loses_its_volume(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_claims_grow_only_where_their_class_allows(cluster: Cluster) -> None:
+async def test_pvc_expansion_requires_allow_volume_expansion(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     bigger = {"spec": {"resources": {"requests": {"storage": "2Gi"}}}}
     for name, grows in (("fixed", False), ("grows", True)):
@@ -268,7 +268,7 @@ async def test_claims_grow_only_where_their_class_allows(cluster: Cluster) -> No
     ],
 )
 @scene(run)
-async def test_a_drivers_volume_is_released_for_the_driver_to_delete(
+async def test_csi_pv_stays_released_for_its_driver_to_delete(
     cluster: Cluster, *, spec: JsonObject, notes: dict[str, str]
 ) -> None:
     cluster.controllers(*NAMES)
@@ -291,7 +291,7 @@ async def test_a_claim_of_the_empty_class_does_not_get_the_default_one(cluster: 
 
 
 @scene(run)
-async def test_a_populators_claim_is_lost_once_it_has_passed_its_volume_on(cluster: Cluster) -> None:
+async def test_populator_pvc_becomes_lost_once_its_pv_is_rebound(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     await cluster.create(PVS, volume("v"))
     await cluster.create(PVCS, claim("prime"))
@@ -305,7 +305,7 @@ async def test_a_populators_claim_is_lost_once_it_has_passed_its_volume_on(clust
 
 
 @scene(run)
-async def test_a_claim_learns_the_attributes_class_and_the_usable_size_of_its_volume(cluster: Cluster) -> None:
+async def test_bound_pvc_gets_the_attributes_class_and_capacity_of_its_pv(cluster: Cluster) -> None:
     manager = cluster.controllers(*NAMES)
     disk = volume("v", "2Gi", csi={"driver": "d", "volumeHandle": "h"}, volumeAttributesClassName="gold")
     del disk["spec"]["hostPath"]
@@ -324,7 +324,7 @@ async def test_a_claim_learns_the_attributes_class_and_the_usable_size_of_its_vo
 
 
 @scene(run)
-async def test_a_claim_is_told_when_its_pod_finds_no_node(cluster: Cluster) -> None:
+async def test_pvc_of_an_unscheduled_pod_gets_a_wait_for_pod_scheduled_event(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     await cluster.create(CLASSES, storage_class("late", storage.WAIT_FOR_FIRST_CONSUMER))
     await cluster.create(PVCS, claim("c", storageClassName="late"))
@@ -337,7 +337,7 @@ async def test_a_claim_is_told_when_its_pod_finds_no_node(cluster: Cluster) -> N
 
 
 @scene(run)
-async def test_a_volume_of_another_mode_is_named_to_the_claim_that_it_was_made_for(cluster: Cluster) -> None:
+async def test_prebound_pv_with_another_volume_mode_emits_volume_mismatch(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     made = await cluster.create(PVCS, claim("c", volumeMode="Block"))
     await cluster.create(PVS, volume("v", claimRef={"namespace": "default", "name": "c", "uid": meta.uid(made)}))

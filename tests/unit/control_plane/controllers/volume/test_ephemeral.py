@@ -8,7 +8,7 @@ from tests.unit.control_plane.controllers.world import pod
 
 
 @scene("with_tokens")
-async def test_a_pods_own_claims_are_made_and_owned(cluster: Cluster) -> None:
+async def test_ephemeral_volume_pvcs_are_created_and_owned_by_the_pod(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     await cluster.settle(1)
     template = {"metadata": {"labels": {"a": "b"}}, "spec": claim("x")["spec"]}
@@ -39,7 +39,7 @@ async def test_a_pods_own_claims_are_made_and_owned(cluster: Cluster) -> None:
 
 
 @scene("with_tokens")
-async def test_a_pod_that_is_deleted_in_the_foreground_and_its_claim_do_not_wait_for_each_other(
+async def test_foreground_pod_deletion_does_not_deadlock_with_its_pvc(
     cluster: Cluster,
 ) -> None:
     cluster.controllers(*NAMES, "garbage-collector-controller")

@@ -6,7 +6,7 @@ from tests.unit.control_plane.controllers.volume.test_binder import CLASSES, PVC
 
 
 @scene(run)
-async def test_a_claim_that_asks_for_more_is_told_whom_it_waits_for(cluster: Cluster) -> None:
+async def test_pvc_expansion_emits_an_external_expanding_event(cluster: Cluster) -> None:
     cluster.controllers("persistentvolume-binder-controller", "persistentvolume-expander-controller")
     await cluster.create(CLASSES, storage_class("grows", allowVolumeExpansion=True))
     await cluster.create(PVS, volume("v", "2Gi", storageClassName="grows"))

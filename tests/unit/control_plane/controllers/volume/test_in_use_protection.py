@@ -16,7 +16,7 @@ from tests.unit.control_plane.controllers.world import World, node, pod, run
 
 
 @scene("with_tokens")
-async def test_claims_and_volumes_in_use_stay(cluster: Cluster) -> None:
+async def test_pvcs_and_pvs_in_use_are_protected_from_deletion(cluster: Cluster) -> None:
     cluster.controllers(*NAMES)
     await cluster.create("nodes", node("node-1"))
     await cluster.create(PVS, volume("v"))
@@ -38,7 +38,7 @@ async def test_claims_and_volumes_in_use_stay(cluster: Cluster) -> None:
 
 
 @scene(run)
-async def test_claims_that_go_together_share_one_list_of_pods(world: World) -> None:
+async def test_pvcs_deleted_together_share_pod_list_calls(world: World) -> None:
     ending = {"finalizers": [storage.PVC_PROTECTION], "deletionTimestamp": "2027-01-01T00:00:00Z"}
     world.controllers("persistentvolumeclaim-protection-controller")
     await world.settle()
@@ -52,7 +52,7 @@ async def test_claims_that_go_together_share_one_list_of_pods(world: World) -> N
 
 
 @scene("with_tokens")
-async def test_an_attributes_class_stays_while_a_claim_or_volume_has_it(cluster: Cluster) -> None:
+async def test_attributes_class_in_use_is_protected_from_deletion(cluster: Cluster) -> None:
     cluster.controllers(*NAMES, "volumeattributesclass-protection-controller")
     classes = "volumeattributesclasses.storage.k8s.io"
     made = await cluster.create(classes, {"metadata": {"name": "gold"}, "driverName": "d", "parameters": {"a": "b"}})

@@ -24,7 +24,7 @@ def basic(user: str, password: str) -> dict[str, str]:
     return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
 
 
-def test_passwords_as_a_file_and_as_a_map(edge: Edge) -> None:
+def test_basic_auth_accepts_auth_file_and_auth_map_secrets(edge: Edge) -> None:
     edge.secret("file", auth=b"ann:" + hashed("one") + b"\n")
     edge.secret("map", bob=hashed("two", "-6"), cid=hashed("three") + b"\n")
     edge.serve(
@@ -71,7 +71,7 @@ def test_passwords_as_a_file_and_as_a_map(edge: Edge) -> None:
         (asks(denylist_source_range="fe80::1%eth0"), "is no address or range of addresses"),
     ],
 )
-def test_what_cannot_be_had_lets_nobody_in(edge: Edge, given: dict[str, str], why: str) -> None:
+def test_unusable_access_rule_fails_closed_with_503(edge: Edge, given: dict[str, str], why: str) -> None:
     edge.secret("users", auth=b"ann:" + hashed("one"))
     found = edge.serve(
         ingress("a", ("x.test", [path("/")]), annotations=given), ingress("b", ("y.test", [path("/")]))
@@ -80,7 +80,7 @@ def test_what_cannot_be_had_lets_nobody_in(edge: Edge, given: dict[str, str], wh
     assert why in found.complaints["d/a"][0]
 
 
-def test_ranges_of_addresses(edge: Edge) -> None:
+def test_source_ranges_allow_and_deny_clients(edge: Edge) -> None:
     """All requests of the test come from 127.0.0.1."""
     rules = {
         "in.test": asks(whitelist_source_range="10.0.0.0/8, 127.0.0.1"),
@@ -96,7 +96,7 @@ def test_ranges_of_addresses(edge: Edge) -> None:
     }  # fmt: skip
 
 
-def test_either_address_or_password(edge: Edge) -> None:
+def test_satisfy_any_accepts_either_source_address_or_password(edge: Edge) -> None:
     edge.secret("users", auth=b"ann:" + hashed("one"))
     password = asks(auth_type="basic", auth_secret="users")
     inside, outside = asks(whitelist_source_range="127.0.0.1"), asks(whitelist_source_range="10.0.0.0/8")
@@ -115,7 +115,7 @@ def test_either_address_or_password(edge: Edge) -> None:
     ]  # fmt: skip
 
 
-def test_a_realm_stays_text_and_switches_nothing_off(edge: Edge) -> None:
+def test_auth_realm_cannot_inject_config_or_disable_auth(edge: Edge) -> None:
     edge.secret("users", auth=b"ann:" + hashed("one"))
     for realm, shown in (("off", "off "), ("a; b {c}", "a; b {c}"), ('$host"', "")):
         given = asks(auth_type="basic", auth_secret="users", auth_realm=realm)

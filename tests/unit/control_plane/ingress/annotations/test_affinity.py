@@ -45,7 +45,7 @@ def test_a_session_stays_with_its_pod_while_that_lives(edge: Edge) -> None:
     assert moved.who in ("web", "rest") and moved.headers["Set-Cookie"].startswith("INGRESSCOOKIE=")
 
 
-def test_new_sessions_are_spread_and_a_pod_that_does_not_answer_is_stood_in_for(edge: Edge) -> None:
+def test_new_sessions_are_balanced_and_an_unreachable_pod_fails_over(edge: Edge) -> None:
     edge.backends |= {"all": ",".join(edge.backends.values()), "gone": f"127.0.0.1:1,{edge.backends['web']}"}
     edge.serve(
         ingress("a", ("x.test", [path("/", "all")]), annotations=COOKIE),
@@ -56,7 +56,7 @@ def test_new_sessions_are_spread_and_a_pod_that_does_not_answer_is_stood_in_for(
     assert {edge.ask("y.test").who for _ in range(20)} == {"web"}
 
 
-def test_attributes_of_the_cookie(edge: Edge) -> None:
+def test_affinity_cookie_attributes_follow_the_annotations(edge: Edge) -> None:
     one = certificate("a.test")
     edge.secrets(one=one)
     more = asks(
@@ -81,7 +81,7 @@ def test_attributes_of_the_cookie(edge: Edge) -> None:
     assert "Set-Cookie" not in edge.ask("b.test", Cookie=shown[2][0]).headers
 
 
-def test_requests_with_the_same_text_go_to_the_same_pod(edge: Edge) -> None:
+def test_upstream_hash_by_sends_equal_keys_to_the_same_pod(edge: Edge) -> None:
     edge.backends["all"] = ",".join(edge.backends.values())
     edge.serve(
         ingress("a", ("x.test", [path("/", "all")]), annotations=asks(upstream_hash_by="$arg_user-${host}")),
@@ -96,11 +96,11 @@ def test_requests_with_the_same_text_go_to_the_same_pod(edge: Edge) -> None:
     assert answers[0].said["headers"]["Connection"] == "keep-alive"
 
 
-def test_a_cookie_is_for_what_is_above_an_expression() -> None:
+def test_default_cookie_path_is_the_literal_prefix_of_a_regex_path() -> None:
     paths = {"/": "/", "/a/b": "/a/b", "/a/(.*)": "/a/", "/ab*c": "/", "/a/é": "/a/", "/a/$x;": "/a/"}
     assert {path: default_path(path) for path in paths} == paths
 
 
-def test_another_affinity_answers_503(edge: Edge) -> None:
+def test_unsupported_affinity_type_returns_503(edge: Edge) -> None:
     found = edge.serve(ingress("a", ("x.test", [path("/")]), annotations=asks(affinity="ip")))
     assert edge.ask("x.test").status == 503 and "'ip' is not supported, only cookie" in found.complaints["d/a"][0]

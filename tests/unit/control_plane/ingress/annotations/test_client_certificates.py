@@ -28,7 +28,7 @@ def people(edge: Edge, tmp_path: Path) -> dict[str, Path]:
     return found
 
 
-def test_who_gets_in_with_a_certificate(edge: Edge, people: dict[str, Path]) -> None:
+def test_client_certificates_are_verified_per_host(edge: Edge, people: dict[str, Path]) -> None:
     one = certificate("x.test", "opt.test", "any.test", "cn.test", "page.test", "free.test")
     edge.secrets(one=one)
     rules = {
@@ -65,7 +65,7 @@ def test_who_gets_in_with_a_certificate(edge: Edge, people: dict[str, Path]) -> 
     assert edge.ask_tls("x.test", one, sni="free.test").status == 421, "nor by another host's connection"
 
 
-def test_a_session_of_one_host_opens_no_other(edge: Edge, people: dict[str, Path]) -> None:
+def test_tls_session_of_one_host_cannot_be_resumed_for_another(edge: Edge, people: dict[str, Path]) -> None:
     one = certificate("x.test", "free.test")
     edge.secrets(one=one)
     tls = [{"secretName": "one"}]
@@ -83,7 +83,7 @@ def test_a_session_of_one_host_opens_no_other(edge: Edge, people: dict[str, Path
         assert sock.recv(9000).startswith(b"HTTP/1.1 400") and not sock.session_reused
 
 
-def test_a_host_without_tls_gets_it_and_one_host_has_one_authority(edge: Edge, people: dict[str, Path]) -> None:
+def test_client_auth_enables_tls_and_a_host_has_only_one_client_ca(edge: Edge, people: dict[str, Path]) -> None:
     found = edge.serve(
         ingress("a", ("x.test", [path("/")]), annotations=asks(auth_tls_secret="ca")),
         ingress("b", ("x.test", [path("/b", "other")]), annotations=asks(auth_tls_secret="other")),

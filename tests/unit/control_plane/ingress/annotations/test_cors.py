@@ -21,7 +21,7 @@ def shown(answer: Answer) -> dict[str, str]:
     return {name: value for name, value in answer.headers.items() if name.startswith("Access-Control-")}
 
 
-def test_any_origin(edge: Edge) -> None:
+def test_default_cors_allows_any_origin(edge: Edge) -> None:
     edge.secret("users", auth=b"ann:" + hashed("one"))
     password = asks(auth_type="basic", auth_secret="users")
     edge.serve(
@@ -36,7 +36,7 @@ def test_any_origin(edge: Edge) -> None:
     assert (answer.status, shown(answer), answer.body) == (204, DEFAULT, b""), "before anybody asks for a password"
 
 
-def test_named_origins(edge: Edge) -> None:
+def test_cors_allows_only_the_listed_origins(edge: Edge) -> None:
     origins = "https://a.test:4443, https://*.b.test, nonsense!"
     more = asks(
         enable_cors="true", cors_allow_origin=origins, cors_allow_methods="GET",

@@ -8,7 +8,7 @@ from tests.unit.control_plane.ingress.edge import Edge
 from tests.unit.control_plane.ingress.objects import ingress, path
 
 
-def test_errors_have_the_pages_of_the_default_backend(edge: Edge) -> None:
+def test_custom_http_errors_are_served_by_the_default_backend(edge: Edge) -> None:
     pages = asks(default_backend="rest", custom_http_errors="404, 503,")
     edge.secret("users", auth=b"ann:" + hashed("one"))
     edge.backends["empty"] = ""

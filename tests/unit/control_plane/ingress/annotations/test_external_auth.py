@@ -55,7 +55,7 @@ def guarded(host: str, url: str, **more: str) -> JsonObject:
     return ingress(host.partition(".")[0], (host, [path("/")]), annotations=asks(auth_url=url, **more))
 
 
-def test_a_service_is_asked(edge: Edge, asked: list[tuple[str, str, dict[str, str]]]) -> None:
+def test_auth_url_sends_a_subrequest_to_the_service(edge: Edge, asked: list[tuple[str, str, dict[str, str]]]) -> None:
     edge.serve(
         guarded("x.test", "http://door.d.svc.cluster.local:4180/check?a=b", auth_response_headers="X-User, X-None"),
         guarded("post.test", "http://door.d.svc/", auth_method="POST"),
@@ -78,7 +78,7 @@ def test_a_service_is_asked(edge: Edge, asked: list[tuple[str, str, dict[str, st
     assert edge.ask("ip.test", Cookie="ok").who == "web" and asked[-1][1] == "/ip?for=ip.test"
 
 
-def test_people_are_sent_to_sign_in_and_come_back(edge: Edge, asked: list[Any]) -> None:
+def test_auth_signin_redirects_with_a_return_url(edge: Edge, asked: list[Any]) -> None:
     door = "http://door.d.svc/"
     rules = {
         "a.test": asks(auth_signin="https://login.test/start"),
@@ -108,7 +108,7 @@ def test_people_are_sent_to_sign_in_and_come_back(edge: Edge, asked: list[Any]) 
 
 
 @pytest.mark.parametrize("tls", [False, True])
-def test_the_same_host_is_asked_as_oauth2_proxy_has_it(edge: Edge, asked: list[Any], tls: bool) -> None:
+def test_auth_url_on_the_same_host_works_as_with_oauth2_proxy(edge: Edge, asked: list[Any], tls: bool) -> None:
     one = certificate("x.test")
     edge.secrets(one=one)
     more = {"tls": [{"hosts": ["x.test"], "secretName": "one"}]} if tls else {}
@@ -125,7 +125,7 @@ def test_the_same_host_is_asked_as_oauth2_proxy_has_it(edge: Edge, asked: list[A
     assert statuses == [401, 200]
 
 
-def test_who_asks_itself_for_ever_is_stopped(edge: Edge) -> None:
+def test_auth_url_loop_is_detected(edge: Edge) -> None:
     edge.serve(guarded("x.test", "http://$host/check"))
     assert edge.ask("x.test").status == 500
     assert edge.ask("x.test", **{"X-Argosy-Asking": "1"}).status == 508, "which lets nobody in"
@@ -144,13 +144,13 @@ def test_who_asks_itself_for_ever_is_stopped(edge: Edge) -> None:
         (asks(auth_signin="http://x/"), "there is no auth-type nor auth-url"),
     ],
 )
-def test_what_cannot_be_asked_lets_nobody_in(edge: Edge, given: dict[str, str], why: str) -> None:
+def test_unusable_auth_url_fails_closed_with_503(edge: Edge, given: dict[str, str], why: str) -> None:
     found = edge.serve(ingress("a", ("x.test", [path("/")]), annotations=given))
     assert edge.ask("x.test", Cookie="ok").status == 503
     assert why in found.complaints["d/a"][0]
 
 
-def test_other_names_are_looked_up(edge: Edge, asked: list[Any]) -> None:
+def test_external_auth_hosts_are_resolved_by_dns(edge: Edge, asked: list[Any]) -> None:
     port = edge.backends["door"].partition(":")[2]
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as names:
         names.bind(("127.0.0.1", 0))
@@ -179,12 +179,12 @@ def test_other_names_are_looked_up(edge: Edge, asked: list[Any]) -> None:
         assert edge.ask("y.test", Cookie="ok").status == 500, "who cannot be asked lets nobody in"
 
 
-def test_without_a_dns_server_other_names_let_nobody_in(edge: Edge) -> None:
+def test_external_auth_host_without_a_resolver_fails_closed(edge: Edge) -> None:
     edge.serve(guarded("x.test", "https://login.test/verify"))
     assert edge.ask("x.test", Cookie="ok").status == 503
 
 
-def test_dns_servers_of_the_machine(tmp_path: Path) -> None:
+def test_resolvers_are_read_from_resolv_conf(tmp_path: Path) -> None:
     file = tmp_path / "resolv.conf"
     file.write_text(
         "search a.test\nnameserver 10.0.0.1\n#\nnameserver fd00::1\nnameserver fe80::1%eth0\nnameserver x\n"

@@ -13,7 +13,7 @@ from tests.unit.control_plane.ingress.edge import OWN, Edge, certificate
 from tests.unit.control_plane.ingress.objects import backend, ingress, path
 
 
-def test_redirects_of_whole_routes(edge: Edge) -> None:
+def test_redirect_annotations_set_status_and_location(edge: Edge) -> None:
     made = {
         "perm.test": asks(permanent_redirect="https://new.test/a?b=c"),
         "code.test": asks(permanent_redirect="https://new.test", permanent_redirect_code="308"),
@@ -32,7 +32,7 @@ def test_redirects_of_whole_routes(edge: Edge) -> None:
     }  # fmt: skip
 
 
-def test_the_root_of_an_application(edge: Edge) -> None:
+def test_app_root_redirects_the_root_path(edge: Edge) -> None:
     root, young = asks(app_root="/app1"), "2026-02-01T00:00:00Z"
     edge.serve(
         ingress("a", ("a.test", [path("/")]), ("b.test", [path("/app1")]), annotations=root),
@@ -46,7 +46,7 @@ def test_the_root_of_an_application(edge: Edge) -> None:
     assert [edge.ask("c.test", text).who for text in ("/", "/app1")] == ["other", "web"], "the path of another"
 
 
-def test_other_names_of_a_host(edge: Edge) -> None:
+def test_server_aliases_and_www_redirects(edge: Edge) -> None:
     both = asks(from_to_www_redirect="true")
     edge.serve(
         ingress("a", ("x.test", [path("/")]), ("www.y.test", [path("/")]), annotations=both),
@@ -60,7 +60,7 @@ def test_other_names_of_a_host(edge: Edge) -> None:
     assert [edge.ask(host).who for host in hosts] == ["web", "other", "web", "rest", "rest", "rest", 404]
 
 
-def test_what_pods_are_told_of_a_host_and_a_prefix(edge: Edge) -> None:
+def test_upstream_vhost_and_x_forwarded_prefix_reach_the_pod(edge: Edge) -> None:
     kind = "ImplementationSpecific"
     rules = {
         "v.test": ("/", asks(upstream_vhost="inner.test")),
@@ -83,7 +83,7 @@ def test_what_pods_are_told_of_a_host_and_a_prefix(edge: Edge) -> None:
     assert said["v.test"]["X-Real-IP"] == "127.0.0.1", "all the others are still there"
 
 
-def test_tls_without_a_secret_has_a_certificate_of_our_own(edge: Edge) -> None:
+def test_tls_without_a_secret_uses_the_fake_certificate(edge: Edge) -> None:
     name = x509.load_pem_x509_certificate(OWN).subject.rfc4514_string()
     assert name == "CN=Kubernetes Ingress Controller Fake Certificate,O=Acme Co"
     one = certificate("one.test")
@@ -105,7 +105,7 @@ def test_tls_without_a_secret_has_a_certificate_of_our_own(edge: Edge) -> None:
     assert [edge.ask("acme.test", text).who for text in ("/.well-known/acme-challenge/x", "/x")] == ["rest", 308]
 
 
-def test_browsers_are_told_to_stay_with_https(edge: Edge) -> None:
+def test_hsts_header_is_sent_only_over_https(edge: Edge) -> None:
     one = certificate("x.test")
     edge.secrets(one=one)
     tls = [{"hosts": ["x.test"], "secretName": "one"}]
@@ -120,7 +120,7 @@ def test_browsers_are_told_to_stay_with_https(edge: Edge) -> None:
     assert "max-age=31536000" not in str(edge.ask("x.test", "/a").headers)
 
 
-def test_each_request_is_logged_unless_somebody_does_not_want_it(edge: Edge) -> None:
+def test_requests_are_logged_unless_the_access_log_is_disabled(edge: Edge) -> None:
     edge.serve(
         ingress("a", ("x.test", [path("/")])),
         ingress("b", ("y.test", [path("/")]), annotations=asks(enable_access_log="false")),

@@ -51,7 +51,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     st.sampled_from(["/", "/a(/|$)(.*)", "/(a|b)", "/a.b", '/"$x;{']),
 )
 @example(odd={"proxy-ssl-ciphers": "off"}, helpful={"backend-protocol"}, where="/")
-def test_nothing_that_annotations_say_breaks_nginx(
+def test_arbitrary_annotation_values_never_break_the_nginx_config(
     tmp_path: Path, files: dict[str, str], odd: dict[str, str], helpful: set[str], where: str
 ) -> None:
     annotations = {PREFIX + name: value for name, value in ({each: EXAMPLES[each] for each in helpful} | odd).items()}
@@ -61,7 +61,7 @@ def test_nothing_that_annotations_say_breaks_nginx(
     assert asyncio.run(Nginx(str(tmp_path)).refusal(config)) == ""
 
 
-def test_every_annotation_is_on_the_page(docs: str) -> None:
+def test_every_annotation_is_documented_with_its_support_state(docs: str) -> None:
     listed = {
         name: state
         for names, state in re.findall(r"^\| (`.*?`) \| (.*?) \|", docs, re.MULTILINE)
@@ -74,7 +74,7 @@ def test_every_annotation_is_on_the_page(docs: str) -> None:
     ("name", "older"),
     [("allowlist-source-range", "whitelist-source-range"), ("limit-allowlist", "limit-whitelist")],
 )
-def test_older_names_are_as_good_as_new_ones(name: str, older: str) -> None:
+def test_annotation_aliases_have_the_same_support_state(name: str, older: str) -> None:
     """ingress-nginx's `AnnotationAliases`."""
     assert SUPPORT[older] is SUPPORT[name]
 
@@ -84,7 +84,7 @@ def docs() -> str:
     return (ROOT / "docs/kubernetes/ingress.md").read_text()
 
 
-def test_what_only_tunes_is_named_and_what_leads_elsewhere_answers_503() -> None:
+def test_unsupported_tuning_annotations_are_ignored_and_routing_ones_refused() -> None:
     assert protection.ignored({PREFIX + "limit-rps": "5", PREFIX + "load-balance": "ewma", PREFIX + "new": "x"}) == [
         f"annotation {PREFIX}{name} is not supported and ignored" for name in ("limit-rps", "load-balance", "new")
     ]
@@ -93,7 +93,7 @@ def test_what_only_tunes_is_named_and_what_leads_elsewhere_answers_503() -> None
         assert not protection.refused({PREFIX + name: "false"})
 
 
-def test_a_canary_never_takes_the_place_of_what_it_stands_beside() -> None:
+def test_canary_ingress_never_replaces_the_main_ingress() -> None:
     canary = ingress("canary", ("x", [path("/", "new"), path("/new")]), annotations={PREFIX + "canary": "true"})
     found = build(canary, ingress("main", ("x", [path("/", "old")]), age="2026-02-01T00:00:00Z"))
     assert "d_old_80" in text(found).split("server_name x;")[1].split("location / {")[1].split("}")[0]

@@ -47,7 +47,7 @@ def answers(edge: Edge, host: str, *paths: str) -> dict[str, str | int]:
         ("Auth-Type", "basic"),
     ],
 )
-def test_what_asks_for_protection(name: str, value: str) -> None:
+def test_access_control_annotations_are_recognized_as_protecting(name: str, value: str) -> None:
     assert protection.protecting_annotations({PREFIX + name: value}) == (PREFIX + name,)
 
 
@@ -66,7 +66,7 @@ def test_what_asks_for_protection(name: str, value: str) -> None:
         {"proxy-body-size": "1m", "ssl-redirect": "true", "enable-cors": "true"},
     ],
 )
-def test_what_does_not(given: Mapping[str, str]) -> None:
+def test_other_annotations_are_not_recognized_as_protecting(given: Mapping[str, str]) -> None:
     assert protection.protecting_annotations({PREFIX + name: value for name, value in given.items()}) == ()
 
 
@@ -76,7 +76,7 @@ def test_only_what_ingress_nginx_understands_switches_protection_off() -> None:
         assert secret in protection.protecting_annotations({secret: "d/ca", PREFIX + name: value})
 
 
-def test_annotations_of_others_are_not_ours() -> None:
+def test_annotations_with_other_prefixes_are_ignored() -> None:
     assert protection.protecting_annotations({"auth-type": "basic", "haproxy.org/auth-type": "basic"}) == ()
 
 
@@ -101,7 +101,7 @@ def test_a_protected_path_answers_503_and_says_why(edge: Edge) -> None:
     assert found.complaints == {"d/closed": (said,), "d/open": (), "d/all": ()}
 
 
-def test_nobody_else_opens_a_protected_path(edge: Edge) -> None:
+def test_other_ingresses_cannot_open_a_protected_path(edge: Edge) -> None:
     """Neither a younger Ingress with the same path, nor a default backend, nor who has no host."""
     found = edge.serve(
         ingress("closed", ("x.test", [path("/")]), annotations=PASSWORD),
@@ -114,7 +114,7 @@ def test_nobody_else_opens_a_protected_path(edge: Edge) -> None:
     assert found.complaints["d/open"] == (said,)
 
 
-def test_nobody_closes_the_path_of_an_older_ingress(edge: Edge) -> None:
+def test_newer_protected_ingress_cannot_close_an_older_ingress_path(edge: Edge) -> None:
     found = edge.serve(
         ingress("open", ("x.test", [path("/")])),
         ingress("closed", ("x.test", [path("/"), path("/own")]), annotations=PASSWORD, age=YOUNG),
@@ -127,7 +127,7 @@ def test_nobody_closes_the_path_of_an_older_ingress(edge: Edge) -> None:
     ("name", "why"),
     [("auth-tls-secret", "secret 'x' is missing or cannot be used"), ("server-snippet", "not supported")],
 )
-def test_what_protects_a_whole_host_closes_it_for_all(edge: Edge, name: str, why: str) -> None:
+def test_unusable_host_wide_protection_closes_the_whole_host(edge: Edge, name: str, why: str) -> None:
     one = certificate("x.test")
     edge.secrets(one=one)
     tls = [{"hosts": ["x.test"], "secretName": "one"}]
@@ -160,7 +160,7 @@ def test_what_protects_a_whole_host_closes_it_for_all(edge: Edge, name: str, why
         ("/" + "a" * 2000, ["/" + "a" * 2000], ["/a"]),
     ],
 )
-def test_regular_expressions_are_closed_from_where_they_begin(
+def test_protected_regex_path_is_closed_from_its_literal_prefix(
     edge: Edge, text: str, closed: list[str], left: list[str]
 ) -> None:
     """Not to be served by a `/` of somebody else, though we cannot serve them ourselves."""
@@ -173,7 +173,7 @@ def test_regular_expressions_are_closed_from_where_they_begin(
     assert answers(edge, "x.test", *wanted) == wanted
 
 
-def test_an_ingress_that_nginx_refuses_is_not_served_without_the_protection_it_asks_for_now(edge: Edge) -> None:
+def test_last_good_ingress_is_not_served_without_newly_requested_protection(edge: Edge) -> None:
     """What is served of it instead is as it was before, when it had not asked yet."""
 
     def made(host: str, **more: JsonObject) -> JsonObject:

@@ -39,7 +39,7 @@ def https_pod(folder: Path, authority: Authority, *names: str) -> Iterator[str]:
         server.server_close()
 
 
-def test_pods_by_https_and_whether_they_are_who_they_say(edge: Edge, tmp_path: Path) -> None:
+def test_https_backends_are_proxied_with_optional_verification(edge: Edge, tmp_path: Path) -> None:
     ours, theirs = (Authority.create(name, real_host()) for name in ("ours", "theirs"))
     edge.secret("ours", **{"ca.crt": ours.certificate})
     edge.secret("theirs", **{"ca.crt": theirs.certificate})
@@ -87,7 +87,7 @@ def test_grpc_by_tls(edge: Edge) -> None:
         server.stop(None).wait()
 
 
-def test_answers_arrive_as_they_are_written(edge: Edge) -> None:
+def test_responses_are_streamed_without_buffering(edge: Edge) -> None:
     """Server-sent events of a few bytes, without a word of the server about it."""
     edge.serve(ingress("a", ("x.test", [path("/")])))
     Backend.more.clear()
@@ -100,7 +100,7 @@ def test_answers_arrive_as_they_are_written(edge: Edge) -> None:
         Backend.more.set()
 
 
-def test_time_outs_sizes_and_other_pods(edge: Edge) -> None:
+def test_proxy_timeouts_buffer_sizes_and_next_upstream_are_honored(edge: Edge) -> None:
     edge.backends |= {"gone": "127.0.0.1:1", "both": f"127.0.0.1:1,{edge.backends['web']}"}
     edge.serve(
         ingress("a", ("slow.test", [path("/")]), annotations=asks(proxy_read_timeout="1")),
@@ -146,7 +146,7 @@ def test_time_outs_sizes_and_other_pods(edge: Edge) -> None:
         asks(backend_protocol="AUTO_HTTP"),
     ],
 )
-def test_what_nginx_takes_is_not_complained_about(edge: Edge, given: dict[str, str]) -> None:
+def test_valid_proxy_annotations_produce_no_warnings(edge: Edge, given: dict[str, str]) -> None:
     found = edge.serve(ingress("a", ("x.test", [path("/")]), annotations=given))
     assert (found.complaints, edge.refusals.complaints()) == ({"d/a": ()}, {})
 
@@ -165,13 +165,13 @@ def test_what_nginx_takes_is_not_complained_about(edge: Edge, given: dict[str, s
         (asks(proxy_buffering="yes"), "'yes' is none of on, off"),
     ],
 )
-def test_what_only_tunes_is_told_of_and_the_default_counts(edge: Edge, given: dict[str, str], why: str) -> None:
+def test_invalid_tuning_annotation_warns_and_uses_the_default(edge: Edge, given: dict[str, str], why: str) -> None:
     found = edge.serve(ingress("a", ("x.test", [path("/")]), annotations=given))
     assert edge.ask("x.test").who == "web"
     assert len(found.complaints["d/a"]) == 1 and why in found.complaints["d/a"][0]
 
 
 @pytest.mark.parametrize("protocol", ["FCGI", "ajp"])
-def test_protocols_that_are_not_there_answer_503(edge: Edge, protocol: str) -> None:
+def test_unsupported_backend_protocols_return_503(edge: Edge, protocol: str) -> None:
     found = edge.serve(ingress("a", ("x.test", [path("/")]), annotations=asks(backend_protocol=protocol)))
     assert edge.ask("x.test").status == 503 and f"{protocol.upper()!r} is not supported" in found.complaints["d/a"][0]

@@ -81,7 +81,7 @@ def run(body: Callable[[Scene], Awaitable[None]]) -> None:
     run_cluster(main)
 
 
-def test_statuses_follow_changes_leave_others_entries_and_come_to_rest(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_statuses_follow_changes_keep_foreign_entries_and_converge(monkeypatch: pytest.MonkeyPatch) -> None:
     plans: list[None] = []
     build = plan.build
     monkeypatch.setattr(plan, "build", lambda *arguments: plans.append(None) or build(*arguments))
@@ -120,7 +120,7 @@ def test_statuses_follow_changes_leave_others_entries_and_come_to_rest(monkeypat
     run(body)
 
 
-def test_what_nginx_refuses_is_left_out_until_it_changes_and_the_rest_is_served() -> None:
+def test_route_rejected_by_nginx_is_skipped_until_changed_and_others_served() -> None:
     async def body(scene: Scene) -> None:
         await scene.service("web")
         for name in ("refused", "fine"):
@@ -158,7 +158,7 @@ INVALID: list[tuple[str, JsonObject, str]] = [
 ]
 
 
-def test_the_definitions_refuse_what_is_invalid_and_make_way_for_upstreams() -> None:
+def test_built_in_crds_validate_and_can_be_replaced_by_upstream_crds() -> None:
     async def body(scene: Scene) -> None:
         for kind, spec, said in INVALID:
             with pytest.raises(ApiError, match=said):

@@ -38,7 +38,7 @@ def attached(world: World, owner: JsonObject) -> list[int]:
 # ---- Gateways
 
 
-def test_only_classes_of_our_controller_are_ours_with_their_gateways_and_routes(world: World) -> None:
+def test_only_gateway_classes_of_our_controller_are_handled(world: World) -> None:
     theirs = world.add("GatewayClass", "/other", controllerName="a.test/other")
     objects = [theirs, world.gateway(gatewayClassName="other"), world.route("a")]
     assert [world.status(each) for each in objects] == [{}, {}, {}]
@@ -47,7 +47,7 @@ def test_only_classes_of_our_controller_are_ours_with_their_gateways_and_routes(
     assert [each["parentRef"]["name"] for each in world.status(both)["parents"]] == ["ours"]
 
 
-def test_parameters_are_refused(world: World) -> None:
+def test_parameters_ref_is_rejected_as_invalid_parameters(world: World) -> None:
     tuned = world.add("GatewayClass", "/tuned", controllerName=CONTROLLER, parametersRef=PARAMETERS)
     assert world.faults(tuned) == {"Accepted": "False InvalidParameters"}
     for spec in ({"gatewayClassName": "tuned"}, {"infrastructure": {"parametersRef": PARAMETERS}}):
@@ -56,7 +56,7 @@ def test_parameters_are_refused(world: World) -> None:
         assert addresses(world, gateway) == []
 
 
-def test_a_gateway_has_one_place_in_the_range_of_each_replica_and_keeps_it(world: World) -> None:
+def test_gateway_gets_a_stable_address_in_each_replicas_range(world: World) -> None:
     world.machine = replace(world.machine, ranges=Ranges(["10.1.1.0/30", "10.1.2.0/30"]))
     first, second, third = (world.gateway(key=name) for name in "abc")
     second["status"] = {"addresses": [{"value": "10.1.1.1"}]}
@@ -77,7 +77,9 @@ def test_a_gateway_has_one_place_in_the_range_of_each_replica_and_keeps_it(world
         ([{"type": "Hostname", "value": "a.test"}], {"Accepted": "False UnsupportedAddress", **UNSERVED}),
     ],
 )
-def test_addresses_that_are_asked_for(world: World, asked: list[JsonObject], outcome: object) -> None:
+def test_requested_gateway_addresses_are_assigned_or_rejected(
+    world: World, asked: list[JsonObject], outcome: object
+) -> None:
     gateway = world.gateway(addresses=asked)
     world.gateway(key="holder")["status"] = {"addresses": [{"value": "127.77.0.1"}]}
     assert (world.faults(gateway) or addresses(world, gateway)) == outcome
@@ -105,7 +107,7 @@ NO_CERTIFICATE = {"ResolvedRefs": "False InvalidCertificateRef", **UNSERVED}
         ({"protocol": "a.test/quic"}, {"Accepted": "False UnsupportedProtocol", **UNSERVED}),
     ],
 )
-def test_a_listener_that_cannot_be_served_leaves_the_others(world: World, spec: JsonObject, faults: object) -> None:
+def test_invalid_listener_does_not_affect_other_listeners(world: World, spec: JsonObject, faults: object) -> None:
     for key in ("good", "granting/good", "granting/other", "closed/good"):
         world.secret(key)
     world.secret("broken", (b"x", b"y"))
@@ -124,7 +126,7 @@ def test_without_the_stream_module_its_protocols_are_refused_and_not_offered(wor
     assert {"name": "TCPRoute"} not in world.status(world.objects["GatewayClass", "nginx"])["supportedFeatures"]
 
 
-def test_kinds_of_routes_that_the_protocol_does_not_take(world: World) -> None:
+def test_route_kinds_unsupported_by_the_protocol_are_invalid(world: World) -> None:
     gateway = world.gateway(listener(allowedRoutes={"kinds": [{"kind": "TCPRoute"}, {"kind": "GRPCRoute"}]}))
     assert world.faults(gateway, 0) == {"ResolvedRefs": "False InvalidRouteKinds"}
     assert [each["kind"] for each in world.status(gateway)["listeners"][0]["supportedKinds"]] == ["GRPCRoute"]
@@ -145,7 +147,7 @@ def test_protocols_that_cannot_share_a_port_are_both_refused(world: World) -> No
         ({**config_map("ca"), "namespace": "other"}, "RefNotPermitted"),
     ],
 )
-def test_a_port_whose_clients_cannot_be_checked_is_not_served(world: World, reference: Any, reason: str) -> None:
+def test_listener_without_a_valid_client_ca_is_not_served(world: World, reference: Any, reason: str) -> None:
     world.secret("good")
     world.authority("ca")
     frontend = {
@@ -158,7 +160,7 @@ def test_a_port_whose_clients_cannot_be_checked_is_not_served(world: World, refe
     assert [world.faults(gateway, number) for number in range(3)] == [refused, {}, {}]
 
 
-def test_listener_sets_add_to_a_gateway_that_allows_them_and_the_earlier_listener_stays(world: World) -> None:
+def test_listener_sets_attach_where_allowed_and_earlier_listeners_win(world: World) -> None:
     def add(key: str, own: JsonObject) -> JsonObject:
         return world.add("ListenerSet", key, parentRef={"name": "front", "namespace": "default"}, listeners=[own])
 
@@ -179,7 +181,7 @@ def test_listener_sets_add_to_a_gateway_that_allows_them_and_the_earlier_listene
     assert (attached(world, first), attached(world, gateway)) == ([1], [0])
 
 
-def test_a_listener_that_loses_to_the_gateways_takes_none_of_its_own_set_with_it(world: World) -> None:
+def test_listener_conflicting_with_the_gateway_spares_the_rest_of_its_set(world: World) -> None:
     world.gateway(allowedListeners={"namespaces": {"from": "Same"}})
     listeners = [listener(hostname="a.test"), listener("tcp", "TCP")]
     found = world.add("ListenerSet", "a", parentRef={"name": "front"}, listeners=listeners)
@@ -203,7 +205,9 @@ def test_a_listener_that_loses_to_the_gateways_takes_none_of_its_own_set_with_it
         ("a", {"sectionName": "same", "port": 81}, [], "NoMatchingParent"),
     ],
 )
-def test_where_a_route_attaches(world: World, key: str, parent: Any, names: list[str], outcome: object) -> None:
+def test_route_attaches_only_to_listeners_that_allow_it(
+    world: World, key: str, parent: Any, names: list[str], outcome: object
+) -> None:
     for name in ("default", "blue", "red"):
         world.add("Namespace", f"/{name}")["metadata"]["labels"] = {"colour": name}
     blue = {"namespaces": {"from": "Selector", "selector": {"matchLabels": {"colour": "blue"}}}}
@@ -233,7 +237,9 @@ def test_where_a_route_attaches(world: World, key: str, parent: Any, names: list
         (backend("web", filters=[filtered("RequestMirror", backendRef=backend("no"))]), "False BackendNotFound"),
     ],
 )
-def test_backends_that_cannot_be_resolved(world: World, reference: JsonObject, reason: str | None) -> None:
+def test_unresolvable_backends_set_resolved_refs_false(
+    world: World, reference: JsonObject, reason: str | None
+) -> None:
     world.gateway()
     for key in ("granting/web", "closed/web"):
         world.service(key)
@@ -272,7 +278,7 @@ def test_a_reference_grant_permits_only_the_kind_that_it_names(world: World) -> 
         (rule(retry={"attempts": 3}), "retry"),
     ],
 )
-def test_what_nginx_cannot_do_is_named(world: World, bad: JsonObject, named: str) -> None:
+def test_unsupported_rules_are_dropped_and_named_in_the_status(world: World, bad: JsonObject, named: str) -> None:
     gateway, partly, wholly = world.gateway(), world.route("a", rule(), bad), world.route("b", bad)
     assert world.faults(partly) == {"PartiallyInvalid": "True UnsupportedValue"}
     assert world.faults(wholly) == {"Accepted": "False UnsupportedValue"}
@@ -310,7 +316,7 @@ NO_AUTHORITY = {"Accepted": "False NoValidCACertificate"}
         ({"subjectAltNames": [{"type": "URI", "uri": "spiffe://a"}]}, {"Accepted": "False Invalid"}),
     ],
 )
-def test_whom_a_policy_trusts(world: World, validation: JsonObject, faults: object) -> None:
+def test_backend_tls_policy_ca_references_are_validated(world: World, validation: JsonObject, faults: object) -> None:
     world.machine = replace(world.machine, system_authority="/system")
     world.authority("ca")
     world.authority("empty", b"")
@@ -321,7 +327,7 @@ def test_whom_a_policy_trusts(world: World, validation: JsonObject, faults: obje
     assert world.faults(policy) == faults
 
 
-def test_of_two_policies_for_one_target_the_older_counts_and_that_of_a_port_comes_first(world: World) -> None:
+def test_older_backend_tls_policy_wins_and_port_specific_takes_precedence(world: World) -> None:
     world.authority("ca")
     world.gateway()
     world.route("a")

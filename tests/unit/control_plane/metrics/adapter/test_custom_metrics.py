@@ -118,7 +118,7 @@ PODS = CustomTarget("default", "pods", "*")
 
 
 @scene(run)
-async def test_pods_of_a_selector(adapter: Adapter, prometheus: FakePrometheus) -> None:
+async def test_custom_metric_for_pods_matching_a_selector(adapter: Adapter, prometheus: FakePrometheus) -> None:
     prometheus.gives(({"pod": "a"}, "12.5"), ({"pod": "b"}, "3"))
     found = await adapter.custom("v1beta2", PODS, "http_requests_per_second", WEB, EVERYTHING)
     assert prometheus.queries == ['sum(rate(http_requests_total{namespace="default",pod=~"a|b"}[1m])) by (pod)']
@@ -131,7 +131,9 @@ async def test_pods_of_a_selector(adapter: Adapter, prometheus: FakePrometheus) 
 
 
 @scene(run)
-async def test_one_object_and_a_selector_of_series(adapter: Adapter, prometheus: FakePrometheus) -> None:
+async def test_custom_metric_for_one_object_with_a_metric_selector(
+    adapter: Adapter, prometheus: FakePrometheus
+) -> None:
     prometheus.gives(({"service": "web"}, "0.25"))
     labels = selectors.parse("verb in (get,li.st),code!=500")
     found = await adapter.custom(
@@ -168,7 +170,9 @@ async def test_external_metrics(adapter: Adapter, prometheus: FakePrometheus) ->
 
 
 @scene(run)
-async def test_external_metrics_of_the_whole_cluster(adapter: Adapter, prometheus: FakePrometheus) -> None:
+async def test_non_namespaced_external_metrics_ignore_the_namespace(
+    adapter: Adapter, prometheus: FakePrometheus
+) -> None:
     """`namespaced: false`, as prometheus-adapter's docs/externalmetrics.md has it: every namespace gets all of it."""
     adapter.use(parse({"externalRules": [{**CONFIG["externalRules"][0], "resources": {"namespaced": False}}]}))
     await adapter.refresh()
@@ -179,7 +183,7 @@ async def test_external_metrics_of_the_whole_cluster(adapter: Adapter, prometheu
 
 
 @scene(run)
-async def test_one_value_that_is_none_spoils_no_other(adapter: Adapter, prometheus: FakePrometheus) -> None:
+async def test_non_finite_value_does_not_affect_other_pods(adapter: Adapter, prometheus: FakePrometheus) -> None:
     prometheus.gives(({"pod": "a"}, "NaN"), ({"pod": "b"}, "2"), ({"pod": "c"}, "+Inf"))
     found = await adapter.custom("v1beta2", PODS, "http_requests_per_second", EVERYTHING, EVERYTHING)
     assert [(item["describedObject"]["name"], item["value"]) for item in found["items"]] == [("a", "0"), ("b", "2")]
@@ -187,7 +191,9 @@ async def test_one_value_that_is_none_spoils_no_other(adapter: Adapter, promethe
 
 @pytest.mark.parametrize("text", ["NaN", "+Inf", "-Inf", "many"])
 @scene(run)
-async def test_a_lying_prometheus_is_an_error(adapter: Adapter, prometheus: FakePrometheus, *, text: str) -> None:
+async def test_invalid_prometheus_value_returns_500(
+    adapter: Adapter, prometheus: FakePrometheus, *, text: str
+) -> None:
     prometheus.gives(({"namespace": "default"}, text))
     with pytest.raises(ApiError) as failure:
         await adapter.external("default", "queue_length", EVERYTHING)
@@ -213,7 +219,9 @@ def test_garbage_is_an_error(body: bytes) -> None:
 
 
 @scene(run)
-async def test_metrics_stay_known_while_prometheus_is_away(adapter: Adapter, prometheus: FakePrometheus) -> None:
+async def test_discovered_metrics_are_kept_while_prometheus_is_down(
+    adapter: Adapter, prometheus: FakePrometheus
+) -> None:
     prometheus.down = True
     with pytest.raises(PrometheusError):
         await adapter.refresh()
@@ -229,7 +237,7 @@ def rule(**more: Any) -> dict[str, Any]:
     }  # fmt: skip
 
 
-def test_a_query_may_name_single_labels() -> None:
+def test_metrics_query_template_can_index_individual_labels() -> None:
     labels = 'ns="<<index .LabelValuesByName "namespace">>",pod=~"<<.LabelValuesByName.pod>>"'
     text = f"x{{{labels}}} / <<index .GroupBySlice 0>>"
     (made,) = parse({"rules": [rule(metricsQuery=text)]}).custom
@@ -237,7 +245,7 @@ def test_a_query_may_name_single_labels() -> None:
     assert made.promql("s", matchers, "pod") == 'x{ns="default",pod=~"a\\\\-b|c"} / pod'
 
 
-def test_a_hundred_thousand_series_are_read_as_they_come() -> None:
+def test_large_series_response_is_parsed_as_a_stream() -> None:
     """60 MB, of which little is kept."""
     prometheus = FakePrometheus()
     long = "x" * 500
@@ -256,7 +264,7 @@ def test_a_hundred_thousand_series_are_read_as_they_come() -> None:
     assert sorted(found) == [(f"m_{number}", frozenset(["pod", "namespace"])) for number in range(3)]
 
 
-def test_an_answer_that_is_too_large_is_refused_by_name() -> None:
+def test_oversized_response_is_rejected() -> None:
     prometheus = FakePrometheus()
     prometheus.body = b" " * (16 << 20)
     with pytest.raises(PrometheusError, match="the answer is larger than 16 MiB"):
@@ -271,7 +279,7 @@ def test_an_answer_that_is_too_large_is_refused_by_name() -> None:
         (b"<html>", "no JSON object"),
     ],
 )
-def test_no_list_of_series_is_an_error(body: bytes, problem: str) -> None:
+def test_malformed_series_response_is_an_error(body: bytes, problem: str) -> None:
     prometheus = FakePrometheus()
     prometheus.body = body
     with pytest.raises(PrometheusError, match=problem):

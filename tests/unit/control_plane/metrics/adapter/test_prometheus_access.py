@@ -42,7 +42,7 @@ def ask(folder: Path, spoken: HttpCredentials) -> tuple[float, bytes]:
     return asyncio.run(main()), heads[0]
 
 
-def test_a_server_of_the_right_authority_gets_token_and_headers(tmp_path: Path) -> None:
+def test_token_and_headers_are_sent_only_to_a_verified_server(tmp_path: Path) -> None:
     authority = pki.Authority.create("prometheus", real_host())
     authority.identity.write(str(tmp_path / "ca"))
     authority.issue("prom", hosts=["prom.test"], server=True).write(str(tmp_path / "server"))
@@ -58,6 +58,6 @@ def test_a_server_of_the_right_authority_gets_token_and_headers(tmp_path: Path) 
         ask(tmp_path, access(str(tmp_path / "other.crt"), "", "", "", []))
 
 
-def test_a_header_has_a_name(tmp_path: Path) -> None:
+def test_malformed_prometheus_header_flag_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="--prometheus-header x: NAME=VALUE"):
         access("", "", "", "", ["x"])

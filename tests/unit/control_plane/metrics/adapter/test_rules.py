@@ -23,13 +23,13 @@ from tests.unit.control_plane.metrics.adapter.test_custom_metrics import CONFIG,
         ({"resources": {"overrides": {"pod": {}}}}, "rules[0].resources.overrides.pod.resource is required"),
     ],
 )
-def test_rules_that_cannot_be_used_are_refused_by_name(change: dict[str, Any], failure: str) -> None:
+def test_invalid_rules_are_rejected_naming_the_field(change: dict[str, Any], failure: str) -> None:
     with pytest.raises(RuleError) as found:
         parse({"rules": [{**CONFIG["rules"][0], **change}]})
     assert str(found.value).startswith(failure)
 
 
-def test_the_charts_rules_and_ones_own_after_them() -> None:
+def test_custom_rules_override_the_chart_default_rules() -> None:
     own = rule(
         name={"matches": "^requests$", "as": "requests"},
         resources={"template": "kube_<<.Group>>_<<.Resource>>", "overrides": {"microservice": {"resource": "pod"}}},

@@ -80,7 +80,7 @@ REFUSED = {
 
 
 @pytest.mark.parametrize("text", REFUSED, ids=range(len(REFUSED)))
-def test_a_mistake_is_told_with_its_file_line_and_field(text: str) -> None:
+def test_config_error_names_the_file_line_and_field(text: str) -> None:
     with pytest.raises(Mistake) as raised:
         file.parse("s.yaml", HEAD + text)
     assert "s.yaml line 3, " in str(raised.value) and REFUSED[text] in str(raised.value)
@@ -95,12 +95,12 @@ def test_a_mistake_is_told_with_its_file_line_and_field(text: str) -> None:
         (HEAD.replace("/v1", "/v1beta3"), "kubescheduler.config.k8s.io/v1 is wanted"),
     ],
 )
-def test_other_files_are_refused(text: str, said: str) -> None:
+def test_files_that_are_not_a_scheduler_configuration_are_rejected(text: str, said: str) -> None:
     with pytest.raises(Mistake, match=said):
         file.parse("s.yaml", text)
 
 
-def test_a_file_that_says_nothing_is_the_default_however_it_was_saved(tmp_path: Path) -> None:
+def test_empty_configuration_gives_the_defaults_in_any_encoding(tmp_path: Path) -> None:
     path = tmp_path / "s.yaml"
     path.write_bytes((HEAD + "profiles:\nextenders:\n").replace("\n", "\r\n").encode("utf-16"))
     settings = file.load(str(path))
@@ -109,7 +109,7 @@ def test_a_file_that_says_nothing_is_the_default_however_it_was_saved(tmp_path: 
     assert settings.beneath(Config(("a",))) == Config(("a",)) and not settings.notes
 
 
-def test_named_plugins_come_first_once_and_a_points_weight_wins() -> None:
+def test_enabled_plugins_come_first_once_and_extension_point_weights_win() -> None:
     text = plugins(
         "multiPoint: {enabled: [{name: NodeAffinity, weight: 7}, {name: TaintToleration}, {name: ImageLocality, "
         "weight: 4}], disabled: [{name: NodeName}]}, score: {enabled: [{name: ImageLocality, weight: 9}]}, "
@@ -129,7 +129,7 @@ def test_flags_win_over_the_file() -> None:
     assert (config.leader_elect_lease_duration_s, config.leader_elect_resource_name) == (60, "mine")
 
 
-def test_what_has_no_effect_is_said() -> None:
+def test_ineffective_settings_produce_warnings() -> None:
     text = "clientConnection: {kubeconfig: /etc/kubernetes/scheduler.conf}\n" + plugins(
         "score: {disabled: [{name: ImageLocal}]}"
     )

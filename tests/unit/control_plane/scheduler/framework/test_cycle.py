@@ -24,7 +24,7 @@ def said(pod_: JsonObject, nodes: list[JsonObject], placed: list[tuple[JsonObjec
     return decision.message()
 
 
-def test_messages() -> None:
+def test_unschedulable_messages_name_the_failed_filters() -> None:
     spread = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": {}}
     shun = {"podAntiAffinity": {REQUIRED: [{"labelSelector": {"matchLabels": {"app": "a"}}, "topologyKey": HOST}]}}
     want = {"podAffinity": {REQUIRED: [{"labelSelector": {"matchLabels": {"app": "a"}}, "topologyKey": HOST}]}}
@@ -63,7 +63,7 @@ def for_nodes(*names: str) -> dict:
     return {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [term]}}}
 
 
-def test_a_pod_for_one_node_is_told_of_that_node() -> None:
+def test_node_pinned_pod_gets_the_failure_reason_of_that_node() -> None:
     """Upstream's words (schedule_one.go, nodeaffinity), whatever else speaks against the others."""
     nodes = [node("a", cpu="1"), node("b", unschedulable=True), node("c", taints=[TAINTS[0]])]
     others = "node(s) didn't satisfy plugin(s) [NodeAffinity]."
@@ -76,7 +76,7 @@ def test_a_pod_for_one_node_is_told_of_that_node() -> None:
     )
 
 
-def test_ties_are_broken_by_chance_alone() -> None:
+def test_score_ties_are_broken_randomly() -> None:
     snapshot = Snapshot()
     for number in range(4):
         snapshot.put_node(node(f"n{number}"))
@@ -91,7 +91,7 @@ def test_ties_are_broken_by_chance_alone() -> None:
     assert set(runs(1)) == {"n0", "n1", "n2", "n3"}
 
 
-def test_one_node_asked_by_its_agent() -> None:
+def test_kubelet_admission_check_lists_why_a_pod_does_not_fit() -> None:
     small = node("n", cpu="1", pods=2, labels={"disk": "1"}, taints=[TAINTS[1]])
     claim = [{"containerPort": 80, "hostPort": 80}]
     wanted = pod("p", "2", nodeSelector={"disk": "2"}, ports=claim)

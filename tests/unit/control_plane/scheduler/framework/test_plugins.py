@@ -149,7 +149,7 @@ def compared(snapshot: Snapshot, model: Model, wanted: JsonObject) -> None:
 @given(
     st.lists(NODES, min_size=1, max_size=5), st.lists(st.tuples(PODS, st.integers(0, 5)), max_size=8), PODS, st.data()
 )
-def test_rules_agree_with_the_model(
+def test_vectorized_plugins_agree_with_the_reference_model(
     nodes: list[dict[str, Any]], placed: list[tuple[dict[str, Any], int]], wanted: dict[str, Any], data: Any
 ) -> None:
     made = [node(f"n{number}", **options) for number, options in enumerate(nodes)]
@@ -184,7 +184,7 @@ def test_rules_agree_with_the_model(
         compared(snapshot, model, new)
 
 
-def test_images_draw_pods() -> None:
+def test_image_locality_prefers_nodes_with_the_image() -> None:
     big = {"names": ["app:2"], "sizeBytes": 900 << 20}
     snapshot = Snapshot()
     for number in range(3):
@@ -202,7 +202,7 @@ def test_images_draw_pods() -> None:
         assert isinstance(decision, cycle.Placement) and decision.node_name == comes
 
 
-def test_images_of_volumes_draw_pods_too() -> None:
+def test_image_locality_counts_image_volumes() -> None:
     snapshot = Snapshot()
     for number in range(3):
         snapshot.put_node(node(f"n{number}", images=[{"names": ["model:1"], "sizeBytes": 900 << 20}] * (number == 1)))
@@ -224,7 +224,7 @@ def test_images_of_volumes_draw_pods_too() -> None:
         ([(1000, 0)], [], (500, 0), [75]),
     ],
 )
-def test_what_a_pod_does_to_the_balance_of_a_node(nodes, used, wanted, scores) -> None:
+def test_balanced_allocation_scores(nodes, used, wanted, scores) -> None:
     def asks(name: str, amounts: tuple[int, int]) -> PodInfo:
         return PodInfo.of(pod(name, cpu=f"{amounts[0]}m", memory=str(amounts[1])))
 
@@ -248,7 +248,7 @@ def chosen(pod_: JsonObject, nodes: list[JsonObject], placed: list[tuple[JsonObj
     return decision.node_name if isinstance(decision, cycle.Placement) else decision.message()
 
 
-def test_a_zone_that_taints_close_counts_only_when_asked() -> None:
+def test_node_taints_policy_honor_excludes_tainted_zones_from_spread() -> None:
     """Zone z2 is empty but closed: by default it keeps the least count at 0, so that z1 is overfull."""
     nodes = [node("a", labels={ZONE: "z1"}), node("b", labels={ZONE: "z2"}, taints=[TAINTS[0]])]
     placed = [(pod("q", labels={"app": "a"}), "a")]
@@ -258,7 +258,7 @@ def test_a_zone_that_taints_close_counts_only_when_asked() -> None:
     assert chosen(pod("p", labels={"app": "a"}, topologySpreadConstraints=[honoured]), nodes, placed) == "a"
 
 
-def test_pods_that_are_leaving_do_not_count_for_spread() -> None:
+def test_terminating_pods_do_not_count_for_topology_spread() -> None:
     leaving = pod("q", labels={"app": "a"})
     leaving["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
     placed = [(leaving, "a"), (pod("r", labels={"app": "a"}), "b")]

@@ -57,21 +57,23 @@ async def selected(api: FakeApi) -> str:
     ],
 )
 @scene(run)
-async def test_a_pod_waits_for_room(api: FakeApi, _s: Scheduler, _h: Host, *, fields: JsonObject, where: str) -> None:
+async def test_pod_waits_for_sufficient_csi_storage_capacity(
+    api: FakeApi, _s: Scheduler, _h: Host, *, fields: JsonObject, where: str
+) -> None:
     await waiting_pod(api)
     publish(api, fields)
     assert await selected(api) == where
 
 
 @scene(run)
-async def test_a_driver_that_does_not_tell_has_room_everywhere(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+async def test_driver_without_capacity_tracking_fits_on_any_node(api: FakeApi, _s: Scheduler, _h: Host) -> None:
     await waiting_pod(api)
     driver(api, False)
     assert await selected(api) == "a"
 
 
 @scene(run)
-async def test_a_volume_that_is_there_needs_no_room(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+async def test_existing_pv_needs_no_storage_capacity(api: FakeApi, _s: Scheduler, _h: Host) -> None:
     await waiting_pod(api)
     api.put("persistentvolumes", volume("v", "b"))
     assert await selected(api) == ""

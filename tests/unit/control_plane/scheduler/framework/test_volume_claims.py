@@ -114,7 +114,7 @@ async def test_pods_wait_for_claims_that_are_not_ready(api: FakeApi, _scheduler:
 
 
 @scene(run)
-async def test_free_volumes_are_promised_once_and_named_before_the_pod_is_bound(
+async def test_available_pvs_are_reserved_once_and_prebound_before_the_pod(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     for number in range(3):
@@ -142,7 +142,7 @@ async def test_free_volumes_are_promised_once_and_named_before_the_pod_is_bound(
 
 
 @scene(run)
-async def test_the_node_is_written_on_claims_whose_volume_is_to_be_made(
+async def test_selected_node_is_set_on_pvcs_that_need_provisioning(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", node("a"))
@@ -165,9 +165,7 @@ async def test_the_node_is_written_on_claims_whose_volume_is_to_be_made(
 
 
 @scene(run, parallel_binds=2, bind_timeout_s=30.0)
-async def test_a_volume_that_is_never_made_does_not_hold_other_pods_up(
-    api: FakeApi, _scheduler: Scheduler, _host: Host
-) -> None:
+async def test_stuck_provisioning_does_not_block_other_pods(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("nodes", node("a"))
     api.put("storageclasses", storage_class("made", provisioner="example.com/x"))
     for number in range(4):
@@ -204,7 +202,7 @@ async def test_read_write_once_pod_and_zones(api: FakeApi, _scheduler: Scheduler
 
 
 @scene(run)
-async def test_a_volumes_host_name_is_the_label_and_not_the_nodes_name(
+async def test_pv_node_affinity_matches_the_hostname_label_not_the_node_name(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", node("a", cpu="64", labels={"kubernetes.io/hostname": "b"}))
@@ -227,7 +225,7 @@ async def test_a_volumes_host_name_is_the_label_and_not_the_nodes_name(
     ],
 )
 @scene(run)
-async def test_a_volumes_zone_by_its_former_label(
+async def test_pv_zone_is_read_from_the_deprecated_beta_label(
     api: FakeApi, _scheduler: Scheduler, _host: Host, *, labels: JsonObject, fits: bool
 ) -> None:
     api.put("nodes", node("a", labels=labels))
@@ -239,7 +237,7 @@ async def test_a_volumes_zone_by_its_former_label(
 
 
 @scene(run)
-async def test_the_one_pod_of_a_claim_gives_way_to_one_of_higher_priority(
+async def test_read_write_once_pod_holder_is_preempted_by_higher_priority(
     api: FakeApi, _scheduler: Scheduler, _host: Host
 ) -> None:
     api.put("nodes", node("a"))

@@ -66,7 +66,7 @@ async def test_a_volume_counts_until_it_is_detached(api: FakeApi, _s: Scheduler,
 
 
 @scene(run)
-async def test_a_volume_counts_before_it_is_made(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+async def test_volume_counts_before_it_is_provisioned(api: FakeApi, _s: Scheduler, _h: Host) -> None:
     limited(api, 1)
     api.put("storageclasses", storage_class("local", provisioner=DRIVER))
     for name in "pq":
@@ -77,7 +77,7 @@ async def test_a_volume_counts_before_it_is_made(api: FakeApi, _s: Scheduler, _h
 
 
 @scene(run)
-async def test_a_pod_of_lower_priority_gives_its_volumes_place(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+async def test_lower_priority_pod_is_preempted_to_free_a_volume_slot(api: FakeApi, _s: Scheduler, _h: Host) -> None:
     limited(api, 1, "x", "y")
     api.put("pods", using("bystander", nodeName="a"))
     api.put("pods", using("low", "x", nodeName="a"))
@@ -88,7 +88,9 @@ async def test_a_pod_of_lower_priority_gives_its_volumes_place(api: FakeApi, _s:
 
 
 @scene(run)
-async def test_an_imagined_node_has_the_limits_of_its_model(api: FakeApi, scheduler: Scheduler, _h: Host) -> None:
+async def test_simulated_node_inherits_the_volume_limits_of_its_template(
+    api: FakeApi, scheduler: Scheduler, _h: Host
+) -> None:
     limited(api, 1, "x", "y")
     await asyncio.sleep(1)
     simulation = Simulation([fresh_node(node("a"), "new")], [], profile=default_profile(claims=scheduler._volumes))
@@ -96,7 +98,7 @@ async def test_an_imagined_node_has_the_limits_of_its_model(api: FakeApi, schedu
 
 
 @scene(run)
-async def test_the_pods_of_nodes_with_room_are_not_looked_at(api: FakeApi, scheduler: Scheduler, _h: Host) -> None:
+async def test_pods_of_nodes_below_the_limit_are_not_scanned(api: FakeApi, scheduler: Scheduler, _h: Host) -> None:
     limited(api, 3, "x", "y", "z")
     for name in "xy":
         api.put("pods", using(name, name, nodeName="a"))

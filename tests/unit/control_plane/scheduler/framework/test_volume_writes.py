@@ -28,7 +28,9 @@ def told(api: FakeApi, text: str) -> bool:
 
 
 @scene(run)
-async def test_a_provisioner_that_takes_the_node_away_gets_another(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+async def test_pod_is_rescheduled_when_the_provisioner_clears_the_selected_node(
+    api: FakeApi, _s: Scheduler, _h: Host
+) -> None:
     await chosen(api)
     api.put("nodes", node("a", unschedulable=True))
     api.put("persistentvolumeclaims", claim("c"))
@@ -38,7 +40,7 @@ async def test_a_provisioner_that_takes_the_node_away_gets_another(api: FakeApi,
 
 
 @scene(run)
-async def test_a_pod_follows_a_volume_that_was_made_elsewhere(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+async def test_pod_is_rescheduled_to_where_its_volume_was_provisioned(api: FakeApi, _s: Scheduler, _h: Host) -> None:
     await chosen(api)
     api.put("persistentvolumes", volume("v", "b"))
     bind(api, "c", "v")
@@ -48,7 +50,9 @@ async def test_a_pod_follows_a_volume_that_was_made_elsewhere(api: FakeApi, _s: 
 
 
 @scene(run)
-async def test_no_pod_is_bound_to_a_node_that_went_meanwhile(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+async def test_pod_is_not_bound_to_a_node_deleted_during_volume_binding(
+    api: FakeApi, _s: Scheduler, _h: Host
+) -> None:
     await chosen(api)
     api.remove("nodes", "a")
     await asyncio.sleep(1)
@@ -58,7 +62,7 @@ async def test_no_pod_is_bound_to_a_node_that_went_meanwhile(api: FakeApi, _s: S
 
 
 @scene(run)
-async def test_a_volume_that_was_taken_away_is_replaced(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+async def test_another_pv_is_chosen_when_the_claim_ref_is_reset(api: FakeApi, _s: Scheduler, _h: Host) -> None:
     api.put("nodes", node("a"))
     api.put("storageclasses", storage_class("local"))
     api.put("persistentvolumes", volume("v", "a"))

@@ -7,7 +7,7 @@ from tests.unit.etcd.served_store import KEY, post, served
 
 
 @scene(real_time, 30)
-async def test_calls_are_posts() -> None:
+async def test_gateway_serves_rpcs_as_json_posts() -> None:
     async with served() as (session, _, _):
         assert (await post(session, "/v3/kv/put", {"key": KEY, "value": KEY}))[0] == 200
         status, found = await post(session, "/v3/kv/range", {"key": KEY, "sort_order": "DESCEND"})
@@ -35,7 +35,7 @@ async def test_calls_are_posts() -> None:
 
 
 @scene(real_time, 30)
-async def test_a_watch_is_a_row_of_lines() -> None:
+async def test_gateway_streams_watch_events_as_json_lines() -> None:
     create = {"create_request": {"key": KEY}}
     async with served() as (session, _, _), session.post("/v3/watch", json=create) as answer:
         assert (await answer.content.readline()).endswith(b'"created":true}}\n')
@@ -44,7 +44,7 @@ async def test_a_watch_is_a_row_of_lines() -> None:
 
 
 @scene(real_time, 30)
-async def test_users_show_their_token() -> None:
+async def test_gateway_requires_a_valid_token_once_auth_is_enabled() -> None:
     async with served() as (session, _, _):
         await post(session, "/v3/auth/user/add", {"name": "root", "password": "secret"})
         await post(session, "/v3/auth/user/grant", {"user": "root", "role": "root"})

@@ -38,7 +38,7 @@ class Found:
 
 
 @scene(real_time, 30)
-async def test_calls_are_counted_by_method_and_end() -> None:
+async def test_grpc_calls_are_counted_by_method_and_status_code() -> None:
     network = EtcdNetwork()
     store = network.store = LocalStore(real_host())
     server = await network.serve("127.0.0.1:0", store.methods())
@@ -94,7 +94,7 @@ async def test_calls_are_counted_by_method_and_end() -> None:
 
 
 @scene(virtual_time)
-async def test_how_far_the_others_are() -> None:
+async def test_peer_round_trip_time_is_reported_for_each_peer() -> None:
     """Asked every five seconds of each by each, as a follower's links can be slow, too."""
     cluster = Cluster(1)
     for name in NAMES:
@@ -117,7 +117,7 @@ async def test_how_far_the_others_are() -> None:
 
 
 @scene(real_time, 30)
-async def test_figures() -> None:
+async def test_metrics_report_keys_revision_fsync_and_memory() -> None:
     async with served() as (session, _, store):
         await post(session, "/v3/kv/put", {"key": KEY})
         times = store.sync_times = SyncTimes(store.clock)

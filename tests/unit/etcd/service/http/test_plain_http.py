@@ -30,7 +30,7 @@ async def ask(address: str, request: str) -> tuple[int, str]:
 
 
 @scene(real_time)
-async def test_health_and_version_are_told_beside_grpc() -> None:
+async def test_health_and_version_are_served_on_the_grpc_port() -> None:
     network = EtcdNetwork()
     store = network.store = LocalStore(real_host())
     server = await network.serve("127.0.0.1:0", store.methods())
@@ -55,7 +55,7 @@ async def test_health_and_version_are_told_beside_grpc() -> None:
 
 
 @scene(real_time)
-async def test_probes_ask_what_they_mean(*, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_livez_and_readyz_run_their_own_checks(*, monkeypatch: pytest.MonkeyPatch) -> None:
     """A member that a probe starts again for its full disk, or for lost peers, is lost as well."""
     network = EtcdNetwork()
     store = network.store = LocalStore(real_host())

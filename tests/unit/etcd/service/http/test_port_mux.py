@@ -22,7 +22,7 @@ STATUS = "/etcdserverpb.Maintenance/Status"
 
 
 @scene(real_time, 30)
-async def test_who_speaks_both_protocols_over_tls_gets_plain_http() -> None:
+async def test_tls_client_offering_h2_and_http1_gets_http1() -> None:
     """As curl and Go's client offer."""
     authority = Authority.create("ca", real_host())
     own = authority.issue("store", hosts=["127.0.0.1"], server=True)
@@ -47,7 +47,9 @@ async def test_who_speaks_both_protocols_over_tls_gets_plain_http() -> None:
 
 @pytest.mark.soak
 @scene(real_time, 60)
-async def test_a_slow_head_is_cut_off_and_a_slow_gateway_is_waited_for(*, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_slow_request_headers_time_out_but_a_slow_gateway_load_does_not(
+    *, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(port_mux, "SILENT_S", 1.0)
     monkeypatch.setattr(port_mux, "_load", lambda: time.sleep(1.2))
     async with served() as (session, _, _):

@@ -26,7 +26,7 @@ FLAGS = [
 
 
 @pytest.mark.parametrize(("flags", "said"), FLAGS, ids=[said for _, said in FLAGS])
-def test_flags_that_cannot_be(disk, flags, said):
+def test_invalid_audit_flags_are_rejected(disk, flags, said):
     with pytest.raises(ValueError) as caught:
         auditor.make(Config(("store",), **flags), Host(RealClock(), RealRng(), disk), Counters())
     assert said in str(caught.value)

@@ -24,7 +24,7 @@ def read(disk, name="audit.log"):
     return file.pread(file.size(), 0)
 
 
-def test_a_file_is_changed_for_a_new_one_by_size_and_old_ones_go(disk):
+def test_log_rotates_by_size_and_keeps_max_backups(disk):
     clock = HandClock()
     target = RotatingFile(disk, clock, PATH, max_mb=1, max_backups=2)
     for number in range(5):
@@ -38,7 +38,7 @@ def test_a_file_is_changed_for_a_new_one_by_size_and_old_ones_go(disk):
     assert read(disk)[:1] == b"E" and read(disk, "audit-2027-01-15T08-00-06.000.log")[:1] == b"D"
 
 
-def test_old_files_go_by_age_and_others_stay(disk):
+def test_backups_are_deleted_by_age_and_unrelated_files_kept(disk):
     clock = HandClock()
     target = RotatingFile(disk, clock, PATH, max_mb=1, max_days=1)
     for name in ("audit-x.log", "other-2020-01-01T00-00-00.000.log", "audit-2020-01-01T00-00-00.000.log"):
@@ -57,13 +57,13 @@ def test_old_files_go_by_age_and_others_stay(disk):
     ]
 
 
-def test_a_new_server_writes_on(disk):
+def test_reopened_log_is_appended_to(disk):
     RotatingFile(disk, HandClock(), PATH).write(b"one\n")
     RotatingFile(disk, HandClock(), PATH).write(b"two\n")
     assert read(disk) == b"one\ntwo\n"
 
 
-def test_a_full_disk_costs_events_and_nothing_else(disk, caplog):
+def test_full_disk_drops_events_and_counts_the_error(disk, caplog):
     counters = Counters()
     target = RotatingFile(disk, HandClock(), PATH, max_mb=1)
     target.write(b"x" * MB)
@@ -82,7 +82,7 @@ def test_a_full_disk_costs_events_and_nothing_else(disk, caplog):
     assert read(disk) == b"kept\n"
 
 
-def test_standard_output(capfd):
+def test_events_can_be_written_to_stdout(capfd):
     writer = Writer(StandardOutput(), Counters())
     for _ in range(3):
         writer.put(b"abc\n")
@@ -90,7 +90,7 @@ def test_standard_output(capfd):
     assert capfd.readouterr().out == "abc\n" * 3
 
 
-def test_a_file_without_a_limit_is_never_changed_for_a_new_one(disk):
+def test_log_without_a_size_limit_is_never_rotated(disk):
     target = RotatingFile(disk, HandClock(), PATH, max_mb=0)
     target.write(b"a" * (100 * MB))
     target.write(b"b")

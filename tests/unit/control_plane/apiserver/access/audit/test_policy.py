@@ -64,12 +64,12 @@ RULES = [
 
 
 @pytest.mark.parametrize(("rule", "matched"), RULES, ids=[str(rule) for rule, _ in RULES])
-def test_what_a_rule_is_about(rule, matched):
+def test_rule_matches_the_expected_requests(rule, matched):
     policy = parsed({"level": "Metadata", **rule})
     assert [name for name, action in REQUESTS.items() if policy.rule(action)] == matched.split()
 
 
-def test_the_first_rule_decides_and_adds_to_what_the_policy_omits():
+def test_first_matching_rule_wins_and_extends_omit_stages():
     policy = parsed(
         {"level": "None", "verbs": ["watch"]},
         {"level": "Request", "resources": [{}], "omitStages": ["Panic"], "omitManagedFields": False},
@@ -91,7 +91,7 @@ JSON = st.recursive(
 
 
 @given(st.dictionaries(st.sampled_from([*policy_file._RULE, *policy_file._RESOURCES]), JSON))
-def test_whatever_a_rule_holds_it_is_taken_or_refused(rule):
+def test_arbitrary_rule_is_accepted_or_rejected_without_crashing(rule):
     try:
         policy = parsed(rule)
     except ValueError:

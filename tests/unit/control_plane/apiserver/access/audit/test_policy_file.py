@@ -41,7 +41,7 @@ BAD = [
 ]
 
 
-def test_the_policy_of_the_page_works() -> None:
+def test_documented_example_policy_is_valid() -> None:
     assert f"```yaml\n{EXAMPLE.read_text()}```\n" in (ROOT / "docs/guides/operating/audit.md").read_text()
     check = [sys.executable, "-m", "argosy.control_plane.apiserver.audit"]
     assert subprocess.run([*check, str(EXAMPLE)], cwd=ROOT, check=False).returncode == 0
@@ -68,7 +68,7 @@ def test_a_bad_rule_is_named_by_its_field(rule, said):
         ("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [1]\nrule: 1", "rule: Invalid value"),
     ],
 )
-def test_a_file_that_is_no_policy(tmp_path, text, said):
+def test_invalid_policy_file_is_rejected_with_its_path(tmp_path, text, said):
     file = tmp_path / "policy.yaml"
     file.write_text(text)
     with pytest.raises(ValueError) as caught:
@@ -76,6 +76,6 @@ def test_a_file_that_is_no_policy(tmp_path, text, said):
     assert str(file) in str(caught.value) and said in str(caught.value)
 
 
-def test_a_file_that_is_not_there(tmp_path):
+def test_missing_policy_file_is_reported(tmp_path):
     with pytest.raises(ValueError, match="cannot be read: No such file"):
         policy_file.load(str(tmp_path / "policy.yaml"))

@@ -29,7 +29,7 @@ class Stuck:
 @pytest.mark.parametrize(
     ("limits", "kept"), [({"max_events": 3}, 4), ({"max_bytes": 20}, 5)], ids=["by number", "by size"]
 )
-def test_who_is_too_slow_loses_events_but_holds_nobody_up(limits, kept, caplog):
+def test_slow_target_drops_events_without_blocking(limits, kept, caplog):
     target, counters = Stuck(), Counters()
     writer = Writer(target, counters, **limits)
     writer.put(b"abc\n")
@@ -43,7 +43,7 @@ def test_who_is_too_slow_loses_events_but_holds_nobody_up(limits, kept, caplog):
     assert target.written == b"abc\n" * kept
 
 
-def test_an_end_does_not_wait_for_ever():
+def test_close_times_out_on_a_stuck_target():
     target = Stuck()
     writer = Writer(target, Counters())
     writer.put(b"abc\n")

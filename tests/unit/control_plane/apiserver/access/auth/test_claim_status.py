@@ -16,7 +16,7 @@ ACCOUNT = "system:serviceaccount:default:driver"
 
 
 @scene(run)
-async def test_a_driver_writes_only_of_its_own_devices_on_its_own_node(cluster: Cluster) -> None:
+async def test_driver_may_update_only_its_own_device_status_on_its_own_node(cluster: Cluster) -> None:
     rules = [
         {"verbs": ["patch"], "apiGroups": [GROUP], "resources": ["resourceclaims/status"]},
         {
@@ -46,7 +46,7 @@ async def test_a_driver_writes_only_of_its_own_devices_on_its_own_node(cluster: 
 
 
 @scene(run)
-async def test_a_node_has_its_pods_claims_and_its_own_slices(cluster: Cluster) -> None:
+async def test_node_may_access_only_its_pods_claims_and_its_own_slices(cluster: Cluster) -> None:
     slices = resource_slice("a", "d"), resource_slice("b", "d", node="b")
     await Devices.start(cluster, *slices, claim("c"), claim("other"), claiming("p", "c", nodeName="a"))
     node = await cluster.serve("api:1", User("system:node:a", ("system:nodes",)))

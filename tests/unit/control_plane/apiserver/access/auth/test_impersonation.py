@@ -40,7 +40,7 @@ def message(wanted, *rules, **asked):
     return caught.value.message.replace('User "system:serviceaccount:ops:agent" cannot ', "")
 
 
-def test_a_narrow_right_is_for_what_it_names():
+def test_constrained_impersonation_allows_only_the_named_users_and_requests():
     rules = (
         rule("impersonate:user-info", "users", GROUP, ["bob"]),
         rule("impersonate:user-info", "groups", GROUP, ["g", "system:masters"]),
@@ -63,7 +63,7 @@ def test_a_narrow_right_is_for_what_it_names():
     )
 
 
-def test_nodes_and_accounts_have_rights_of_their_own():
+def test_impersonating_nodes_and_service_accounts_uses_separate_verbs():
     own = (rule("impersonate:associated-node", "nodes", GROUP), rule("impersonate-on:associated-node:list", "pods"))
     node, right = acting(User("system:node:n1"), *own)
     assert (node.name, node.groups) == ("system:node:n1", ("system:nodes", "system:authenticated"))
@@ -86,7 +86,7 @@ def test_nodes_and_accounts_have_rights_of_their_own():
     )
 
 
-def test_the_right_for_everything_is_as_before():
+def test_legacy_impersonate_verb_is_unconstrained():
     users, groups = rule("impersonate", "users"), rule("impersonate", "groups")
     anybody, right = acting(User("bob", ("system:masters",)), users, groups)
     assert (anybody.groups, right) == (("system:masters", "system:authenticated"), "")
@@ -95,7 +95,7 @@ def test_the_right_for_everything_is_as_before():
     assert "impersonate-on:user-info:list" in message(User("bob"))
 
 
-def test_headers_name_a_user():
+def test_impersonation_headers_are_parsed_into_a_user():
     headers = {"impersonate-user": ["a"], "impersonate-extra-x.y%2Fz": ["1", "2"], "impersonate-group": ["g"]}
     assert wanted_of(headers) == User("a", ("g",), "", {"x.y/z": ("1", "2")})
     assert wanted_of({"accept": ["x"]}) is None

@@ -12,24 +12,24 @@ from tests.scene import scene
 
 
 @scene("with_api", authorization_mode=("AlwaysAllow",))
-async def test_everything_is_allowed(api) -> None:  # type: ignore[no-untyped-def]
+async def test_always_allow_mode_authorizes_any_user(api) -> None:  # type: ignore[no-untyped-def]
     assert await api.client("jane", "developers").resource("", "v1", "secrets").list()
 
 
 @scene("with_api", authorization_mode=("RBAC",))
-async def test_nodes_have_no_rights_of_their_own(api) -> None:  # type: ignore[no-untyped-def]
+async def test_nodes_are_denied_without_the_node_authorizer(api) -> None:  # type: ignore[no-untyped-def]
     node = api.client("system:node:a", "system:nodes")
     with pytest.raises(ApiError, match="cannot list"):
         await node.resource("", "v1", "nodes").list()
 
 
-def test_other_modes_are_refused(with_api) -> None:  # type: ignore[no-untyped-def]
+def test_unsupported_authorization_modes_are_rejected(with_api) -> None:  # type: ignore[no-untyped-def]
     for modes in (("ABAC",), ()):
         with pytest.raises(ValueError, match="--authorization-mode"):
             with_api(None, authorization_mode=modes)
 
 
-def test_users_are_known_by_listed_tokens(with_rest, tmp_path: Path) -> None:  # type: ignore[no-untyped-def]
+def test_static_token_file_authenticates_users(with_rest, tmp_path: Path) -> None:  # type: ignore[no-untyped-def]
     file = tmp_path / "tokens"
     file.write_text('# who\nopen-sesame,ali,7,"thieves,system:masters"\n\nother,jane,8\n')
 
@@ -42,7 +42,7 @@ def test_users_are_known_by_listed_tokens(with_rest, tmp_path: Path) -> None:  #
 
 
 @pytest.mark.parametrize("modes", [("AlwaysAllow",), ("RBAC", "AlwaysAllow"), ("Node", "RBAC")])
-def test_callers_without_credentials_are_not_allowed_everything(with_rest, modes: tuple[str, ...]) -> None:  # type: ignore[no-untyped-def]
+def test_always_allow_mode_rejects_anonymous_requests(with_rest, modes: tuple[str, ...]) -> None:  # type: ignore[no-untyped-def]
     async def test(api, http) -> None:  # type: ignore[no-untyped-def]
         nobody = await api.http_of()
         found = [(await nobody.call("GET", path))[0].status for path in ("/api/v1/secrets", "/healthz")]
@@ -52,14 +52,14 @@ def test_callers_without_credentials_are_not_allowed_everything(with_rest, modes
     with_rest(test, authorization_mode=modes, anonymous_auth=True)
 
 
-def test_anonymous_callers_are_switched_off(with_rest) -> None:  # type: ignore[no-untyped-def]
+def test_anonymous_requests_get_401_when_anonymous_auth_is_off(with_rest) -> None:  # type: ignore[no-untyped-def]
     async def test(api, http) -> None:  # type: ignore[no-untyped-def]
         assert (await (await api.http_of()).call("GET", "/healthz"))[0].status == 401
 
     with_rest(test, anonymous_auth=False)
 
 
-def test_a_bad_list_of_tokens_is_named(tmp_path: Path) -> None:
+def test_malformed_token_file_error_names_the_line(tmp_path: Path) -> None:
     file = tmp_path / "tokens"
     file.write_text("a,b,c\nd\n")
     with pytest.raises(ValueError, match=r"tokens, line 2"):

@@ -76,7 +76,7 @@ async def test_a_node_reads_the_volumes_of_its_pods(api) -> None:
 
 
 @scene("with_api")
-async def test_a_mirror_pod_gives_its_node_no_secret(api) -> None:
+async def test_mirror_pod_grants_its_node_no_secret_access(api) -> None:
     """Also one that is there already."""
     from argosy.control_plane.apiserver.access.auth.attributes import Action
     from argosy.control_plane.apiserver.access.auth.node_authorizer import NodeAuthorizer
@@ -146,7 +146,7 @@ async def test_a_node_reads_only_what_its_pods_refer_to(api) -> None:
 
 
 @scene("with_api")
-async def test_a_node_reads_the_secret_of_a_debug_container_that_came_later(api) -> None:
+async def test_node_reads_the_secret_of_an_ephemeral_container_added_later(api) -> None:
     await api.account()
     await api.pods.create(pod(node="n1"), namespace="default")
     secrets = api.client("system:node:n1", "system:nodes").resource("", "v1", "secrets")

@@ -37,7 +37,7 @@ def node_client(api, name: str = "n1"):
 
 
 @scene("with_api")
-async def test_a_node_reads_the_secrets_that_its_side_of_a_driver_needs(api) -> None:
+async def test_node_reads_only_node_side_csi_secrets(api) -> None:
     fields = ("nodeStage", "nodePublish", "nodeExpand", "controllerPublish", "controllerExpand")
     for field in fields:
         secret = simple("Secret", field.lower())
@@ -54,14 +54,14 @@ async def test_a_node_reads_the_secrets_that_its_side_of_a_driver_needs(api) -> 
 
 
 @scene("with_api")
-async def test_naming_the_volume_of_another_claim_opens_no_secret(api) -> None:
+async def test_referencing_a_pv_bound_to_another_pvc_grants_no_secret_access(api) -> None:
     await api.client().secrets.create(simple("Secret", "s"))
     await pod_with_volume(api, kept_for="other", nodeStageSecretRef={"namespace": "default", "name": "s"})
     await refused(node_client(api).secrets.get("s", namespace="default"))
 
 
 @scene("with_api")
-async def test_a_node_tells_the_size_of_its_pods_claims(api) -> None:
+async def test_node_may_update_the_capacity_of_its_pods_pvcs(api) -> None:
     await pod_with_volume(api)
 
     def patch(node: str, status: dict):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.control_plane.apiserver.access.auth.policy_rules import covers
 
 
-def test_covers_finds_what_is_missing():
+def test_covers_returns_the_uncovered_rules():
     own = [{"apiGroups": ["*"], "resources": ["*/scale", "pods"], "verbs": ["get", "list"]}]
     wanted = [{"apiGroups": ["apps"], "resources": ["deployments/scale", "pods"], "verbs": ["get"]}]
     assert covers(own, wanted) == []

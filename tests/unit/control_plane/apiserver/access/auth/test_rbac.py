@@ -13,7 +13,7 @@ from tests.unit.control_plane.apiserver.api_cases import RBAC, bind, refused, si
 
 
 @scene("with_api")
-async def test_nobody_may_do_anything_without_a_binding(api) -> None:
+async def test_requests_are_denied_without_a_role_binding(api) -> None:
     pods = api.client("alice", "dev").resource("", "v1", "pods")
     error = await refused(pods.list(namespace="default"))
     assert error.message == (
@@ -29,7 +29,7 @@ async def test_nobody_may_do_anything_without_a_binding(api) -> None:
 
 
 @scene("with_api")
-async def test_aggregated_roles_grow_with_what_they_select(api) -> None:
+async def test_aggregated_cluster_roles_gain_the_rules_of_selected_roles(api) -> None:
     await bind(api, "view", "alice")
     leases = api.client("alice").resource("coordination.k8s.io", "v1", "leases")
     await refused(leases.list(namespace="default"))
@@ -42,7 +42,7 @@ async def test_aggregated_roles_grow_with_what_they_select(api) -> None:
 
 
 @scene("with_api")
-async def test_what_was_decided_for_one_name_or_before_a_change_does_not_count(api) -> None:
+async def test_cached_decisions_are_per_name_and_invalidated_by_role_changes(api) -> None:
     roles = api.client().resource(RBAC, "v1", "clusterroles")
     maps = api.client("alice").resource("", "v1", "configmaps")
 
@@ -65,7 +65,7 @@ async def test_what_was_decided_for_one_name_or_before_a_change_does_not_count(a
 
 
 @scene("with_api")
-async def test_what_a_thread_decided_while_a_binding_went_is_not_kept(api, *, monkeypatch) -> None:
+async def test_decision_racing_a_binding_deletion_is_not_cached(api, *, monkeypatch) -> None:
     """Policies ask the authoriser from threads."""
     resources, action = api.server.parts.resources, Action(User("alice"), "list", "", "pods", "", "default")
     await bind(api, "view", "alice")

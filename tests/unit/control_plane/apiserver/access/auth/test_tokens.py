@@ -35,7 +35,7 @@ async def is_good(api, text):
 
 
 @scene("with_api")
-async def test_a_token_ends_with_the_node_that_it_is_bound_to(api) -> None:
+async def test_node_bound_token_is_invalid_once_the_node_is_deleted(api) -> None:
     await api.account()
     nodes = api.client().resource("", "v1", "nodes")
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}}
@@ -49,7 +49,7 @@ async def test_a_token_ends_with_the_node_that_it_is_bound_to(api) -> None:
 
 
 @scene("with_api")
-async def test_a_pods_token_says_its_node_but_is_bound_to_the_pod(api) -> None:
+async def test_pod_token_names_its_node_but_is_bound_only_to_the_pod(api) -> None:
     await api.account()
     nodes = api.client().resource("", "v1", "nodes")
     await nodes.create({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}})
@@ -61,7 +61,7 @@ async def test_a_pods_token_says_its_node_but_is_bound_to_the_pod(api) -> None:
 
 @pytest.mark.parametrize("plural", ["serviceaccounts", "secrets", "nodes", "pods"])
 @scene(real_time)
-async def test_what_is_deleted_but_held_is_good_for_a_minute(*, tmp_path, plural):
+async def test_token_bound_to_a_terminating_object_is_valid_for_a_minute(*, tmp_path, plural):
     clock = ClockAhead()
     async with running(tmp_path, clock=clock) as api:
         await api.account()
@@ -80,7 +80,7 @@ async def test_what_is_deleted_but_held_is_good_for_a_minute(*, tmp_path, plural
 
 
 @scene("with_api")
-async def test_service_account_tokens_work_until_what_they_are_bound_to_goes(api) -> None:
+async def test_service_account_token_is_valid_until_its_bound_object_is_deleted(api) -> None:
     account = await api.account()
     made = await api.pods.create(pod())
     accounts = api.client().resource("", "v1", "serviceaccounts")

@@ -17,6 +17,6 @@ from argosy.objects.certificate_requests import ADDRESS
         ("kubernetes-admin", "10.9.0.2", None),
     ],
 )
-def test_of_a_node_it_is_told_from_where_it_asks(name: str, address: str, told: tuple[str] | None) -> None:
+def test_node_user_carries_its_source_address_as_an_extra(name: str, address: str, told: tuple[str] | None) -> None:
     user = x509.seen_at(x509.user_of(name, ()), address)
     assert user is not None and user.extra.get(ADDRESS) == told

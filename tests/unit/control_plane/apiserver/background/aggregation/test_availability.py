@@ -28,7 +28,7 @@ REASONS = [
 
 
 @scene("aggregated")
-async def test_why_an_api_is_not_available(api, http, shelf) -> None:
+async def test_unavailable_apiservice_reports_the_reason(api, http, shelf) -> None:
     await serve_at(api, 1, name="unready", ready=False)
     await serve_at(api, 1, name="closed")
     services = api.client().resource("", "v1", "services")
@@ -62,7 +62,7 @@ TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 
 
 @scene("aggregated")
-async def test_it_comes_back_when_its_endpoints_do_and_goes_when_it_is_deleted(api, http, shelf) -> None:
+async def test_apiservice_recovers_with_its_endpoints_and_is_unserved_once_deleted(api, http, shelf) -> None:
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
     away = {"endpoints": [{"addresses": ["192.0.2.1"], "conditions": {"ready": False}}]}
     await slices.patch("reference", away, namespace="default")

@@ -12,7 +12,7 @@ from tests.unit.control_plane.apiserver.aggregation_cases import PATH
 
 
 @scene("aggregated")
-async def test_the_user_is_named_to_the_other_server_and_nobody_can_pretend(api, http, shelf) -> None:
+async def test_user_is_forwarded_and_spoofed_remote_user_headers_are_dropped(api, http, shelf) -> None:
     await http.call("GET", f"{PATH}/flavours", headers={"X-Remote-User": "mallory", "X-Remote-Group": "evil"})
     user = shelf.calls[-1].user
     assert (user.name, user.groups) == ("kubernetes-admin", ("system:masters", "system:authenticated"))
@@ -25,7 +25,7 @@ async def test_the_user_is_named_to_the_other_server_and_nobody_can_pretend(api,
 
 
 @scene("aggregated")
-async def test_who_comes_past_the_api_server_is_nobody_without_proof(api, http, shelf, *, tmp_path) -> None:
+async def test_aggregated_server_trusts_user_headers_only_from_the_front_proxy(api, http, shelf, *, tmp_path) -> None:
     async def ask(identity=None, headers=None):
         context = ssl.create_default_context(cadata=base64.b64decode(shelf.bundle).decode())
         context.check_hostname = False

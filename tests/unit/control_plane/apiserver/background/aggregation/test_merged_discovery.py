@@ -20,7 +20,7 @@ from tests.unit.control_plane.apiserver.https_server import https_server
 
 
 @scene("aggregated")
-async def test_discovery_is_of_everything(api, http, shelf) -> None:
+async def test_discovery_includes_local_and_aggregated_groups(api, http, shelf) -> None:
     _, groups = await http.call("GET", "/apis")
     names = [item["name"] for item in groups["groups"]]
     assert names[0] == "apiregistration.k8s.io" and names[1] == "apps" and names[-1] == GROUP
@@ -50,7 +50,7 @@ async def test_discovery_is_of_everything(api, http, shelf) -> None:
 
 @pytest.mark.parametrize("front_page", [b'{"kind": "APIGroupList", "groups": []}', b"<h1>ok</h1>"])
 @scene("aggregated", register=False)
-async def test_a_server_that_ignores_what_is_accepted_is_asked_for_its_version(api, http, shelf, *, front_page):
+async def test_server_without_aggregated_discovery_falls_back_to_legacy_discovery(api, http, shelf, *, front_page):
     def answer(heard):
         if heard.path == PATH:
             return {"kind": "APIResourceList", "resources": [{"name": "flavours", "kind": "Flavour"}]}

@@ -14,7 +14,7 @@ from tests.unit.control_plane.apiserver.aggregation_cases import OPENAPI, PATH, 
 
 
 @scene("aggregated")
-async def test_openapi_is_of_everything(api, http, shelf) -> None:
+async def test_openapi_includes_local_and_aggregated_apis(api, http, shelf) -> None:
     async def merged():
         """The server is asked for this document last, after what makes its group fresh."""
         _, found = await http.call("GET", "/openapi/v2", headers={"Accept-Encoding": "identity"})
@@ -30,7 +30,7 @@ async def test_openapi_is_of_everything(api, http, shelf) -> None:
     assert v3 == OPENAPI[f"/openapi/v3{PATH}"]
 
 
-def test_a_server_only_describes_the_versions_that_it_is_asked_for() -> None:
+def test_aggregated_server_contributes_only_its_registered_openapi_paths() -> None:
     remotes = {name: SimpleNamespace(backend=(name, "n", 443), path=f"/apis/{name}/v1") for name in "ab"}
     services: Any = SimpleNamespace(remotes=remotes)
     documents = RemoteDocuments(services, services)

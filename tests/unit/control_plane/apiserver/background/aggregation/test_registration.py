@@ -9,7 +9,7 @@ from tests.unit.control_plane.apiserver.crd_cases import definition, established
 
 
 @scene("with_api")
-async def test_what_is_served_here_is_local_and_available(api) -> None:
+async def test_built_in_groups_have_local_available_apiservices(api) -> None:
     async def registered():
         return {item["metadata"]["name"]: item for item in (await api_services(api).list()).items} or None
 
@@ -24,7 +24,7 @@ async def test_what_is_served_here_is_local_and_available(api) -> None:
 
 
 @scene("with_api")
-async def test_a_definition_that_is_not_taken_up_yet_keeps_its_api_service(api) -> None:
+async def test_crd_that_is_not_loaded_yet_keeps_its_apiservice(api) -> None:
     await established(api, definition())
     parts, pipeline = api.server.parts, api.server.pipeline
     await registration.register(pipeline, starting=False)

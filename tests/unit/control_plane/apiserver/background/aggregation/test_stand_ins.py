@@ -19,7 +19,7 @@ from tests.unit.control_plane.apiserver.aggregation_cases import api_service, ap
 
 
 @scene("aggregated", register=False)
-async def test_the_clusters_metrics_server_stands_in_until_another_comes(api, http, _shelf, *, tmp_path) -> None:
+async def test_built_in_metrics_server_serves_until_an_apiservice_replaces_it(api, http, _shelf, *, tmp_path) -> None:
     """As with the charts of metrics-server, prometheus-adapter and KEDA, which bring the APIService."""
     async with contextlib.AsyncExitStack() as stack:
 

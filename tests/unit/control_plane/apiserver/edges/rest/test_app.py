@@ -18,7 +18,7 @@ TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
 
 
 @scene("with_rest")
-async def test_an_object_through_its_life(api, http) -> None:
+async def test_object_create_get_patch_and_delete(api, http) -> None:
     response, made = await http.call("POST", CONFIG_MAPS, json=config_map(a="1"))
     assert response.status == 201
     assert response.headers["Cache-Control"] == "no-cache, private"
@@ -35,7 +35,7 @@ async def test_an_object_through_its_life(api, http) -> None:
 
 
 @scene("with_rest")
-async def test_who_asks_for_endpoints_is_told_of_their_successor(api, http) -> None:
+async def test_endpoints_requests_get_a_deprecation_warning(api, http) -> None:
     response, _ = await http.call("GET", "/api/v1/endpoints")
     said = "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"
     assert response.headers.getall("Warning") == [f'299 - "{said}"']
@@ -63,7 +63,7 @@ async def test_who_asks_for_endpoints_is_told_of_their_successor(api, http) -> N
     ],
 )
 @scene("with_rest")
-async def test_what_is_not_there_is_refused(api, http, *, method, path, code) -> None:
+async def test_unknown_paths_and_methods_are_rejected(api, http, *, method, path, code) -> None:
     async with http.open(method, path, json={} if method in ("POST", "PUT") else None) as response:
         assert response.status == code
 
@@ -94,7 +94,7 @@ async def test_certificates_tokens_and_impersonation(api, http) -> None:
 
 
 @scene("with_rest")
-async def test_a_strangers_certificate_ends_in_the_handshake(api, http, *, tmp_path) -> None:
+async def test_untrusted_client_certificate_fails_the_tls_handshake(api, http, *, tmp_path) -> None:
     from argosy.host import real_host
     from argosy.wire import pki
 
@@ -114,7 +114,7 @@ async def test_a_strangers_certificate_ends_in_the_handshake(api, http, *, tmp_p
 
 
 @scene("with_rest")
-async def test_large_answers_are_packed_and_metrics_count(api, http) -> None:
+async def test_large_responses_are_gzipped_and_requests_are_counted(api, http) -> None:
     for number in range(3):
         await http.call("POST", CONFIG_MAPS, json=config_map(f"cm-{number}", a="x" * 60_000))
     async with http.open("GET", CONFIG_MAPS, headers={"Accept-Encoding": "gzip"}) as response:
@@ -143,7 +143,7 @@ async def test_delete_collection_and_delete_options_in_query_and_body(api, http)
 
 
 @scene("with_rest")
-async def test_events_have_two_forms_with_rules_and_labels_of_their_own(api, http) -> None:
+async def test_core_and_events_api_events_have_their_own_validation_and_selectors(api, http) -> None:
     core, new = "/api/v1/namespaces/default/events", "/apis/events.k8s.io/v1/namespaces/default/events"
     event = {
         "metadata": {"name": "e"},
@@ -177,7 +177,7 @@ async def test_events_have_two_forms_with_rules_and_labels_of_their_own(api, htt
 
 
 @scene("with_rest")
-async def test_small_print_of_discovery_openapi_tables_and_impersonation(api, http) -> None:
+async def test_edge_cases_of_discovery_openapi_tables_and_impersonation(api, http) -> None:
     async with http.open("GET", "/apis/nope.example.com") as response:
         assert (response.status, await response.text()) == (404, "404 page not found\n")
     async with http.open("GET", "/openapi/v3/apis/apps/v1?hash=0123", allow_redirects=False) as response:
@@ -193,7 +193,7 @@ async def test_small_print_of_discovery_openapi_tables_and_impersonation(api, ht
 
 
 @scene("with_rest")
-async def test_a_request_takes_no_longer_than_its_client_allows(api, rest, *, monkeypatch):
+async def test_timeout_parameter_bounds_the_request(api, rest, *, monkeypatch):
     async def forever(pipeline, request):
         await asyncio.Event().wait()
 

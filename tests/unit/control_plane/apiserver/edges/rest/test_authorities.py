@@ -39,7 +39,7 @@ def test_the_certificate_request_names_the_client_ca(context: ssl.SSLContext, tm
 
 
 @pytest.mark.parametrize("offset", [0, 8], ids=["not a pointer", "a pointer to something else"])
-def test_another_layout_of_the_context_is_a_warning_and_no_crash(
+def test_unexpected_ssl_context_layout_logs_a_warning_without_crashing(
     offset: int,
     context: ssl.SSLContext,
     tmp_path: Path,

@@ -137,7 +137,7 @@ async def live(wire, seconds: int, read=lambda: None) -> None:
 
 @pytest.mark.parametrize("window_bytes", [frames.DEFAULT_WINDOW_BYTES, frames.MAX_WINDOW_BYTES >> 1])
 @scene(virtual_time)
-async def test_unread_answers_of_a_connection_hold_little_together(*, window_bytes) -> None:
+async def test_unread_responses_on_one_connection_buffer_a_bounded_amount(*, window_bytes) -> None:
     answers = Answers()
     wire = two(answers, http2.MOST_STREAMS, window_bytes)
     await asyncio.sleep(1)
@@ -147,7 +147,7 @@ async def test_unread_answers_of_a_connection_hold_little_together(*, window_byt
 
 
 @scene(virtual_time)
-async def test_a_connection_has_as_many_streams_as_upstreams() -> None:
+async def test_max_concurrent_streams_matches_upstream() -> None:
     answers = Answers()
     wire = two(answers, 101)
     size = int.from_bytes(wire.written[:3], "big")
@@ -158,7 +158,7 @@ async def test_a_connection_has_as_many_streams_as_upstreams() -> None:
 
 
 @scene(virtual_time)
-async def test_an_answer_is_made_as_it_is_taken() -> None:
+async def test_response_is_generated_as_the_client_reads_it() -> None:
     for answers, ask in ((Answers(), one), (Answers(), lambda found: two(found, 1, 1 << 30))):
         wire = ask(answers)
         taken = 0
@@ -174,7 +174,7 @@ async def test_an_answer_is_made_as_it_is_taken() -> None:
 
 @pytest.mark.parametrize("lasts", [False, True], ids=["a list", "a watch"])
 @scene(virtual_time)
-async def test_what_nobody_reads_is_cut_after_a_minute(*, lasts) -> None:
+async def test_unread_response_is_aborted_after_a_minute_unless_long_running(*, lasts) -> None:
     first, second = one(Answers(lasts=lasts)), two(Answers(lasts=lasts), 3)
     await live(second, 55)
     assert not first.is_over and not resets(second)
@@ -187,7 +187,7 @@ async def test_what_nobody_reads_is_cut_after_a_minute(*, lasts) -> None:
 
 
 @scene(virtual_time)
-async def test_who_reads_slowly_has_the_whole_answer(*, monkeypatch) -> None:
+async def test_slow_reader_is_not_disconnected(*, monkeypatch) -> None:
     """The first waits for its socket, of which the system tells how much the client took; the second's client lets it
     send a little now and then."""
     first = one(Answers())
@@ -206,7 +206,7 @@ async def test_who_reads_slowly_has_the_whole_answer(*, monkeypatch) -> None:
 
 
 @scene(virtual_time)
-async def test_answers_are_sent_whole_while_clients_read(*, monkeypatch) -> None:
+async def test_responses_are_sent_unpaced_while_clients_keep_reading(*, monkeypatch) -> None:
     monkeypatch.setattr(backpressure, "MOST_FULL", 1)
     reader, unread = one(Answers()), one(Answers())
     asked = SimpleNamespace(protocol=reader.protocol)
@@ -220,7 +220,7 @@ async def test_answers_are_sent_whole_while_clients_read(*, monkeypatch) -> None
     assert fits(asked, 1)
 
 
-def test_pieces_have_the_size_that_there_is_room_for(monkeypatch) -> None:
+def test_response_chunks_are_sized_to_the_available_buffer(monkeypatch) -> None:
     monkeypatch.setattr(backpressure, "LEAST_BYTES", 2)
     monkeypatch.setattr(backpressure, "PIECE_BYTES", 5)
     pieces = Pieces([b"abc", b"", b"defgh", b"ijklm", b"n"])
@@ -233,7 +233,7 @@ def test_pieces_have_the_size_that_there_is_room_for(monkeypatch) -> None:
 
 @pytest.mark.parametrize("method", ["GET", "HEAD"])
 @scene(virtual_time)
-async def test_an_answer_is_packed_and_head_has_none(*, method) -> None:
+async def test_paced_response_is_gzipped_and_head_has_no_body(*, method) -> None:
     async def answer(http):
         return PacedResponse([b"a" * 300_000, b"b"], {}, packed=True)
 
@@ -245,7 +245,7 @@ async def test_an_answer_is_packed_and_head_has_none(*, method) -> None:
 
 
 @scene(virtual_time)
-async def test_a_user_has_a_hundred_answers_under_way_and_takes_no_turn_of_others() -> None:
+async def test_concurrent_paced_responses_are_limited_per_user() -> None:
     answers = Answers()
     wires = [one(answers) for _ in range(MOST_AT_ONCE + 1)]
     await asyncio.sleep(1)

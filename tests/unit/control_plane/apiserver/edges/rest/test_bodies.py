@@ -34,7 +34,7 @@ HEAD = "{} {} HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\n"
 
 
 @scene("with_connections")
-async def test_who_may_not_ask_is_told_before_the_body_is_there(api, connect) -> None:
+async def test_unauthorized_request_is_rejected_before_its_body_arrives(api, connect) -> None:
     await (
         api.client()
         .resource("apiregistration.k8s.io", "v1", "apiservices")
@@ -55,7 +55,7 @@ async def test_who_may_not_ask_is_told_before_the_body_is_there(api, connect) ->
     assert (await client.answer())[0] == 401
 
 
-def test_a_client_that_breaks_off_leaves_no_trace(with_connections, caplog, monkeypatch):
+def test_client_disconnecting_mid_body_logs_nothing(with_connections, caplog, monkeypatch):
     read, began, ended = bodies._take, asyncio.Event(), asyncio.Event()
 
     async def reading(request):
@@ -81,7 +81,7 @@ def test_a_client_that_breaks_off_leaves_no_trace(with_connections, caplog, monk
 
 
 @scene("with_connections")
-async def test_large_bodies_of_one_caller_are_taken_few_at_a_time(api, connect) -> None:
+async def test_concurrent_large_bodies_are_limited_per_user(api, connect) -> None:
     head = f"Content-Length: {offload.HUGE_BYTES}\r\nExpect: 100-continue\r\n"
 
     async def begin(user):
@@ -101,7 +101,7 @@ async def test_large_bodies_of_one_caller_are_taken_few_at_a_time(api, connect) 
 
 
 @scene("with_rest")
-async def test_bad_bodies_never_hurt_the_server(api, http) -> None:
+async def test_malformed_bodies_are_rejected_with_a_status(api, http) -> None:
     async def sent(data, media="application/json"):
         response, status = await http.call("POST", CONFIG_MAPS, data=data, headers={"Content-Type": media})
         return response.status, status["kind"]
@@ -116,7 +116,7 @@ async def test_bad_bodies_never_hurt_the_server(api, http) -> None:
 
 
 @scene("with_connections")
-async def test_who_waits_to_send_a_body_is_told_to_go_on(_api, connect) -> None:
+async def test_expect_100_continue_is_honored(_api, connect) -> None:
     sent = json.dumps(config_map("waited"))
     client = await connect(f"{POST}Content-Length: {len(sent)}\r\nExpect: 100-continue\r\n\r\n", True)
     assert (await client.answer())[0] == 100
@@ -128,7 +128,7 @@ async def test_who_waits_to_send_a_body_is_told_to_go_on(_api, connect) -> None:
 
 
 @scene("with_connections")
-async def test_packed_and_never_ending_bodies_are_refused(_api, connect, *, monkeypatch):
+async def test_gzipped_and_never_ending_bodies_are_rejected(_api, connect, *, monkeypatch):
     monkeypatch.setattr(bodies, "TIMEOUT_S", 0.2)
     packed = gzip.compress(json.dumps(config_map()).encode())
     client = await connect(f"{POST}Content-Encoding: gzip\r\nContent-Length: {len(packed)}\r\n\r\n", True)

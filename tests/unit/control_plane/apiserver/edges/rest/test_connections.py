@@ -11,7 +11,7 @@ from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS
 
 
 @scene("with_connections")
-async def test_requests_in_one_pipe_are_answered_in_order(_api, connect) -> None:
+async def test_pipelined_requests_are_answered_in_order(_api, connect) -> None:
     head = "HTTP/1.1\r\nHost: x\r\n\r\n"
     client = await connect(f"GET /version {head}GET /livez {head}", True)
     assert json.loads((await client.answer())[2])["minor"] == "36"
@@ -19,14 +19,14 @@ async def test_requests_in_one_pipe_are_answered_in_order(_api, connect) -> None
 
 
 @scene("with_connections")
-async def test_the_short_rest_of_a_refused_request_does_not_end_the_connection(api, connect) -> None:
+async def test_short_unread_body_of_a_rejected_request_keeps_the_connection_open(api, connect) -> None:
     client = await connect(f"POST {CONFIG_MAPS} HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n")
     assert (await client.answer())[0] == 403
     client.writer.write(b"late" + b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
     assert (await client.answer())[2] == b"ok"
 
 
-def test_what_is_no_http_is_told_so_and_leaves_no_trace(with_connections, caplog, monkeypatch):
+def test_malformed_http_gets_an_error_response_and_logs_nothing(with_connections, caplog, monkeypatch):
     monkeypatch.setattr(connections, "FIRST_HEAD_S", 0.3)
 
     async def body(api, connect):

@@ -27,7 +27,7 @@ REQUIRED = (
 
 
 @scene("with_rest")
-async def test_every_check_is_listed_and_can_be_asked_for(api, http) -> None:
+async def test_every_health_check_is_listed_and_has_its_own_path(api, http) -> None:
     for endpoint in ("healthz", "livez", "readyz"):
         response, body = await http.call("GET", f"/{endpoint}", params={"verbose": ""})
         lines = body.decode().splitlines()
@@ -43,7 +43,7 @@ async def test_every_check_is_listed_and_can_be_asked_for(api, http) -> None:
     assert lines[-2] == 'warn: some health checks cannot be excluded: no matches for "nope"'
 
 
-def test_what_is_not_done_yet_is_said(with_rest, monkeypatch):
+def test_unfinished_startup_checks_are_reported_as_failed(with_rest, monkeypatch):
     """Registering goes on while the server answers already: by then upstream's checks of it have not passed."""
     publish, may_go_on = registration.publish, asyncio.Event()
 
@@ -76,7 +76,7 @@ def test_what_is_not_done_yet_is_said(with_rest, monkeypatch):
 
 
 @scene("with_rest")
-async def test_a_server_that_is_going_is_alive_and_not_ready(api, http) -> None:
+async def test_shutting_down_server_is_live_but_not_ready(api, http) -> None:
     api.server.parts.healthy = False
     response, body = await http.call("GET", "/readyz")
     assert response.status == 500 and "[-]shutdown failed: reason withheld" in body.decode()
@@ -101,7 +101,7 @@ async def test_checks_that_were_run_are_counted(api, http) -> None:
 
 
 @scene("with_rest")
-async def test_strangers_hear_whether_all_is_well_and_no_more(api, http) -> None:
+async def test_anonymous_users_see_only_overall_health(api, http) -> None:
     stranger = await api.http_of()
     for path in ("/healthz", "/livez", "/readyz", "/version"):
         assert (await stranger.call("GET", path))[0].status == 200

@@ -65,7 +65,7 @@ def config_map(name, size=1):
 
 
 @scene("with_clients")
-async def test_one_connection_has_all_requests_and_watches(api, connect) -> None:
+async def test_requests_and_watches_are_multiplexed_on_one_connection(api, connect) -> None:
     client = await connect()
     client.ask(1, f"{CONFIG_MAPS}?watch=true&fieldSelector=metadata.name%3Dnew")
     client.ask(3, CONFIG_MAPS, method="POST", body=json.dumps(config_map("new")).encode())
@@ -86,7 +86,7 @@ async def test_one_connection_has_all_requests_and_watches(api, connect) -> None
 
 
 @scene("with_clients")
-async def test_a_body_goes_on_once_somebody_reads_it(api, connect) -> None:
+async def test_request_body_larger_than_the_flow_control_window_is_received(api, connect) -> None:
     client = await connect(settings={frames.INITIAL_WINDOW_SIZE: 1 << 20})
     client.send(frames.window_update(0, 1 << 20))
     body = json.dumps(config_map("large", 200_000)).encode()
@@ -103,7 +103,7 @@ async def test_a_body_goes_on_once_somebody_reads_it(api, connect) -> None:
 
 
 @scene("with_clients")
-async def test_who_may_not_ask_is_told_before_the_body_is_there(api, connect) -> None:
+async def test_unauthorized_request_is_rejected_before_its_body_arrives(api, connect) -> None:
     client = await connect(admin=False)
     client.ask(1, CONFIG_MAPS, ("content-length", "3000000"), method="POST", body=b"{", end=False)
     assert (await client.status(1))[0] == 403
@@ -114,7 +114,7 @@ async def test_who_may_not_ask_is_told_before_the_body_is_there(api, connect) ->
 
 
 @scene("with_clients")
-async def test_a_client_that_waits_for_100_hears_it(api, connect) -> None:
+async def test_expect_100_continue_is_honored(api, connect) -> None:
     client = await connect()
     client.ask(1, CONFIG_MAPS, ("expect", "100-continue"), method="POST", end=False)
     assert client.fields(await client.until(frames.HEADERS, 1)) == {":status": "100"}
@@ -123,7 +123,7 @@ async def test_a_client_that_waits_for_100_hears_it(api, connect) -> None:
 
 
 @scene("with_clients")
-async def test_a_watcher_that_does_not_read_holds_up_nobody(api, connect) -> None:
+async def test_stalled_watch_does_not_block_other_streams(api, connect) -> None:
     client = await connect(settings={frames.INITIAL_WINDOW_SIZE: 100})
     client.ask(1, f"{CONFIG_MAPS}?watch=true")
     client.ask(3, CONFIG_MAPS, method="POST", body=json.dumps(config_map("seen", 5000)).encode())
@@ -136,7 +136,7 @@ async def test_a_watcher_that_does_not_read_holds_up_nobody(api, connect) -> Non
 
 
 @scene("with_clients")
-async def test_what_a_client_gives_up_ends(api, connect) -> None:
+async def test_request_abandoned_by_the_client_is_cancelled(api, connect) -> None:
     edge = api.server._rest._two
     client = await connect()
     client.ask(1, f"{CONFIG_MAPS}?watch=true")
@@ -166,7 +166,7 @@ BROKEN = {
 
 @pytest.mark.parametrize("fields", BROKEN.values(), ids=BROKEN)
 @scene("with_clients")
-async def test_what_is_no_request_is_refused_and_the_connection_goes_on(api, connect, *, fields) -> None:
+async def test_malformed_request_gets_400_and_the_connection_stays_open(api, connect, *, fields) -> None:
     client = await connect(admin=False)
     client.send(
         frames.frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, 1, client.encoder.encode(fields))
@@ -177,7 +177,7 @@ async def test_what_is_no_request_is_refused_and_the_connection_goes_on(api, con
 
 
 @scene("with_clients")
-async def test_more_than_a_frame_of_headers(api, connect) -> None:
+async def test_large_headers_use_continuation_frames(api, connect) -> None:
     """Both ways: warnings come in the answer's head, which may be longer than the client's frames."""
     client = await connect()
     block = client.encoder.encode(
@@ -193,7 +193,7 @@ async def test_more_than_a_frame_of_headers(api, connect) -> None:
 
 @pytest.mark.parametrize("letter", "y#", ids=["short when packed", "long"])
 @scene("with_clients")
-async def test_a_url_that_is_too_long_is_told_so(api, connect, *, letter) -> None:
+async def test_overlong_url_gets_431_and_goaway(api, connect, *, letter) -> None:
     """As over HTTP/1.1; the connection ends with it, for HPACK's table is not known any more."""
     client = await connect()
     # Packed in parts that end with a whole byte: the library's time grows with the square of the length.
@@ -218,7 +218,7 @@ async def test_streams_are_limited(api, connect, *, monkeypatch):
 
 
 @scene("with_clients")
-async def test_an_answer_that_breaks_off_is_seen_to(api, connect, *, monkeypatch):
+async def test_response_failing_midway_resets_the_stream(api, connect, *, monkeypatch):
     write = http2.ResponseWriter.write
 
     async def breaking(self, chunk):
@@ -234,7 +234,7 @@ async def test_an_answer_that_breaks_off_is_seen_to(api, connect, *, monkeypatch
 
 @pytest.mark.skipif(shutil.which("curl") is None, reason="no curl on this machine")
 @scene("with_clients")
-async def test_curl_hears_why_its_body_is_too_large(api, connect, *, tmp_path) -> None:
+async def test_curl_receives_413_for_an_oversized_body(api, connect, *, tmp_path) -> None:
     (tmp_path / "body").write_text(json.dumps(config_map("huge", 4_000_000)))
     url = f"https://127.0.0.1:{api.server.rest_addresses[0][1]}{CONFIG_MAPS}"
     files = ("--cacert", tmp_path / "ca.crt", "--cert", tmp_path / "c.crt", "--key", tmp_path / "c.key")
@@ -245,7 +245,7 @@ async def test_curl_hears_why_its_body_is_too_large(api, connect, *, tmp_path) -
 
 
 @scene("with_clients")
-async def test_a_brief_answer_has_the_headers_of_any_other(api, connect) -> None:
+async def test_fast_path_response_has_the_same_headers_as_a_normal_one(api, connect) -> None:
     await api.configmaps.create(config_map("one"), namespace="default")
     client = await connect()
     client.ask(1, f"{CONFIG_MAPS}/one", ("audit-id", "mine"))
@@ -257,7 +257,7 @@ async def test_a_brief_answer_has_the_headers_of_any_other(api, connect) -> None
 
 
 @scene("with_clients")
-async def test_a_request_is_freed_without_a_search_for_cycles(_api, connect) -> None:
+async def test_request_is_freed_without_the_cyclic_garbage_collector(_api, connect) -> None:
     client = await connect()
     gc.collect()
     gc.disable()

@@ -38,7 +38,7 @@ async def fill(http, count=COUNT):
 
 @pytest.mark.parametrize("accepted", ACCEPTED.values(), ids=ACCEPTED)
 @scene("with_rest")
-async def test_a_long_list_says_what_a_short_one_says(api, http, *, accepted, monkeypatch) -> None:
+async def test_streamed_list_equals_the_unstreamed_list(api, http, *, accepted, monkeypatch) -> None:
     await fill(http)
     headers = {"Accept-Encoding": "identity", **accepted}
     for query in ("", "?limit=5", "?labelSelector=long=no"):
@@ -55,7 +55,7 @@ async def test_a_long_list_says_what_a_short_one_says(api, http, *, accepted, mo
 
 
 @scene("with_rest")
-async def test_a_long_list_is_packed_in_pieces_while_others_are_answered(api, http, *, monkeypatch) -> None:
+async def test_long_list_is_compressed_in_chunks_off_the_event_loop(api, http, *, monkeypatch) -> None:
     """Packed at once, some hundred megabytes would hold up the whole server for many seconds."""
     await fill(http)
     monkeypatch.setattr(long_lists, "HUGE_BYTES", SIZE)
@@ -83,7 +83,7 @@ async def test_a_long_list_is_packed_in_pieces_while_others_are_answered(api, ht
     assert not any(in_loop for _, in_loop in packed)
 
 
-def test_what_does_not_get_smaller_is_not_packed() -> None:
+def test_incompressible_chunks_are_stored_uncompressed() -> None:
     rng = SeededRng(1)
     contents = [b"a" * 100_000, base64.b64encode(rng.token(100_000)), b"", b"b" * 100_000]
     gzip_ = backpressure.Gzip()

@@ -23,13 +23,13 @@ from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS
     ],
 )
 @scene("with_rest")
-async def test_what_a_client_likes_best_is_what_it_gets(api, http, *, accept, code, media) -> None:
+async def test_accept_header_selects_the_content_type(api, http, *, accept, code, media) -> None:
     async with http.open("GET", CONFIG_MAPS, headers={"Accept": accept}) as response:
         assert (response.status, response.content_type) == (code, media)
 
 
 @scene("with_rest")
-async def test_people_get_indented_json_and_nobody_a_watch_in_yaml(api, http) -> None:
+async def test_json_is_pretty_printed_for_humans_and_yaml_watches_get_406(api, http) -> None:
     for headers, query, pretty in (
         ({"User-Agent": "curl/8"}, "", True),
         ({}, "?pretty=true", True),

@@ -9,7 +9,7 @@ from tests.scene import scene
 
 
 @scene("with_rest")
-async def test_openapi_documents_are_served_with_their_tags(api, http) -> None:
+async def test_openapi_documents_are_served_immutable_at_their_hashed_urls(api, http) -> None:
     _, root = await http.call("GET", "/openapi/v3")
     url = root["paths"]["apis/apps/v1"]["serverRelativeURL"]
     async with http.open("GET", url, headers={"Accept-Encoding": "gzip"}) as response:

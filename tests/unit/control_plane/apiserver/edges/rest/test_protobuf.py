@@ -20,7 +20,7 @@ TABS = "/apis/stable.example.com/v1/namespaces/default/crontabs"
 
 
 @scene("with_rest")
-async def test_an_object_through_its_life(api, http) -> None:
+async def test_object_lifecycle_in_protobuf(api, http) -> None:
     response, made = await http.call("POST", CONFIG_MAPS, data=encode(config_map(a="1")), headers=SENDS)
     assert (response.status, response.content_type) == (201, PROTOBUF)
     response, read = await http.call("GET", f"{CONFIG_MAPS}/cm", headers=ASKS)
@@ -76,7 +76,7 @@ async def test_a_watch_sends_frames(api, http) -> None:
 
 
 @scene("with_rest")
-async def test_custom_resources_go_in_json_but_for_their_metadata(api, http) -> None:
+async def test_custom_resources_use_json_except_for_metadata_and_scale(api, http) -> None:
     await established(api, definition(subresources={"scale": _SCALE, "status": {}}))
     response, made = await http.call("POST", TABS, json=cron_tab(), headers=ASKS)
     assert (response.status, response.content_type) == (201, "application/json"), made
@@ -101,7 +101,7 @@ _SCALE = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.r
 
 
 @scene("with_rest")
-async def test_subresources_take_and_give_protobuf(api, http) -> None:
+async def test_subresources_accept_and_return_protobuf(api, http) -> None:
     await http.call("POST", "/api/v1/namespaces/default/serviceaccounts", json={"metadata": {"name": "robot"}})
     token = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {"audiences": ["a"]}}
     path = "/api/v1/namespaces/default/serviceaccounts/robot/token"
@@ -168,7 +168,7 @@ async def test_discovery_goes_in_protobuf_too(api, http) -> None:
 
 
 @scene("with_rest")
-async def test_openapi_comes_as_the_client_likes_it_best(api, http) -> None:
+async def test_openapi_content_type_follows_the_accept_header(api, http) -> None:
     binary = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
     for accept, status, media in (
         (binary, 200, "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"),

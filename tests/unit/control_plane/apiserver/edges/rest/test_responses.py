@@ -8,7 +8,7 @@ from argosy.control_plane.apiserver.edges.rest import responses
 from argosy.objects import errors
 
 
-def test_the_code_comes_last_and_a_newline_after_it() -> None:
+def test_status_body_ends_with_the_code_field_and_a_newline() -> None:
     failure = errors.status_error(409, "AlreadyExists", "it is there", {"name": "web"})
     answer = responses.error(make_mocked_request("POST", "/"), failure)
     assert answer.body.endswith(b'"reason":"AlreadyExists","details":{"name":"web"},"code":409}\n')

@@ -12,7 +12,7 @@ BODY = {"metadata": {"generateName": "c-"}, "data": {"a": "b"}}
 
 
 @scene("with_rest")
-async def test_the_same_line_is_read_once_and_judged_for_each_user(api, http) -> None:
+async def test_route_is_parsed_once_but_authorized_for_each_user(api, http) -> None:
     alice = await api.http_of("alice")
     with mock.patch.object(requests, "build", wraps=requests.build) as build:
         codes = [(await who.call("POST", CONFIG_MAPS, json=BODY))[0].status for who in (http, alice, http)]
@@ -21,7 +21,7 @@ async def test_the_same_line_is_read_once_and_judged_for_each_user(api, http) ->
 
 
 @scene("with_rest")
-async def test_other_headers_make_another_route(api, http) -> None:
+async def test_route_cache_distinguishes_request_headers(api, http) -> None:
     for agent in ("one", "other"):
         _, made = await http.call("POST", CONFIG_MAPS, json=BODY, headers={"User-Agent": agent})
         assert made["metadata"]["managedFields"][0]["manager"] == agent
@@ -33,7 +33,7 @@ async def test_other_headers_make_another_route(api, http) -> None:
 
 
 @scene("with_rest")
-async def test_a_resource_that_is_gone_has_no_route(api, http) -> None:
+async def test_cached_route_of_a_removed_resource_returns_404(api, http) -> None:
     path = "/apis/apps/v1/deployments"
     assert (await http.call("GET", path))[0].status == 200
     api.server.parts.resources.remove("apps", "deployments")

@@ -13,7 +13,7 @@ from tests.unit.control_plane.apiserver.aggregation_cases import GROUP, PATH, VE
 
 
 @scene("aggregated")
-async def test_grpc_clients_reach_it_too(api, http, shelf) -> None:
+async def test_grpc_clients_reach_aggregated_apis(api, http, shelf) -> None:
     flavours = api.client().resource(GROUP, VERSION, "flavours")
     made = await flavours.create(flavour(taste="honey"), dry_run=True)
     assert made["taste"] == "honey" and shelf.calls[-1].query["dryRun"] == ["All"]
@@ -48,7 +48,7 @@ async def test_grpc_clients_reach_it_too(api, http, shelf) -> None:
 
 
 @scene("aggregated")
-async def test_grpc_calls_are_about_what_was_judged(api, http, shelf) -> None:
+async def test_grpc_call_cannot_reach_beyond_what_was_authorized(api, http, shelf) -> None:
     """A name that the path to the other server leaves out would let one do to all what one may do to that one."""
     client = api.client()
     flavours = client.resource(GROUP, VERSION, "flavours")

@@ -23,7 +23,7 @@ def large(number, size=4000):
 
 
 @scene("with_api")
-async def test_lists_too_large_for_a_message_come_in_parts_of_one_state(api, *, monkeypatch):
+async def test_oversized_list_is_paginated_from_one_consistent_snapshot(api, *, monkeypatch):
     """Objects changed meanwhile are as they were, by whatever way the list is asked for."""
     monkeypatch.setattr(rpc_memory, "MAX_MESSAGE_BYTES", 60_000)
     monkeypatch.setattr(sdk_resource, "LIST_BYTES", 10_000)
@@ -61,7 +61,7 @@ def test_a_client_may_read_eight_long_lists_at_once() -> None:
 
 
 @scene("with_api")
-async def test_a_list_in_parts_begins_anew_when_its_state_is_forgotten(api, *, monkeypatch):
+async def test_paginated_list_restarts_when_its_continue_token_expires(api, *, monkeypatch):
     monkeypatch.setattr(sdk_resource, "LIST_BYTES", 10_000)
     for number in range(6):
         await api.configmaps.create(large(number))
@@ -81,7 +81,7 @@ async def test_a_list_in_parts_begins_anew_when_its_state_is_forgotten(api, *, m
 
 
 @scene("with_api")
-async def test_an_informer_syncs_what_no_message_holds(api, *, monkeypatch):
+async def test_informer_syncs_a_list_larger_than_one_message(api, *, monkeypatch):
     monkeypatch.setattr(rpc_memory, "MAX_MESSAGE_BYTES", 60_000)
     monkeypatch.setattr(sdk_resource, "LIST_BYTES", 10_000)
     for number in range(30):
@@ -98,7 +98,7 @@ async def test_an_informer_syncs_what_no_message_holds(api, *, monkeypatch):
 
 
 @scene("with_api")
-async def test_outlines_are_short_however_large_the_objects_are(api, *, monkeypatch) -> None:
+async def test_outline_lists_and_watches_carry_only_minimal_metadata(api, *, monkeypatch) -> None:
     """Who keeps no more of them, as the garbage collector does, need not be sent all Secrets at each start."""
     monkeypatch.setattr(sdk_resource, "LIST_BYTES", 10_000)
     for number in range(10):
@@ -129,7 +129,7 @@ async def test_outlines_are_short_however_large_the_objects_are(api, *, monkeypa
 
 
 @scene("with_api")
-async def test_lean_objects_lack_managed_fields_alone_and_an_update_of_one_keeps_them(api) -> None:
+async def test_lean_objects_omit_only_managed_fields_and_updates_preserve_them(api) -> None:
     made = await api.configmaps.create({**config_map("one"), "data": {"a": "1"}})
     owners = made["metadata"].pop("managedFields")
     listed = await api.configmaps.lean().list(namespace="default", fields="metadata.name=one")
@@ -143,7 +143,7 @@ async def test_lean_objects_lack_managed_fields_alone_and_an_update_of_one_keeps
 
 
 @scene("with_api")
-async def test_others_have_their_turn_while_a_long_list_is_decoded(api, *, monkeypatch) -> None:
+async def test_decoding_a_long_list_yields_to_the_event_loop(api, *, monkeypatch) -> None:
     monkeypatch.setattr(sdk_resource, "DECODE_ITEMS", 3)
     for number in range(12):
         await api.configmaps.create(config_map(f"cm-{number:02}"))

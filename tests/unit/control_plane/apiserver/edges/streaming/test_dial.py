@@ -8,7 +8,7 @@ from argosy.control_plane.apiserver.edges.streaming.dial import checker
 from argosy.streaming import http1
 
 
-def test_a_node_at_the_api_servers_address_is_not_believed():
+def test_another_identitys_certificate_for_the_node_address_is_rejected():
     class Shown:
         def __init__(self, common_name, *names):
             self._certificate = {"subject": ((("commonName", common_name),),), "subjectAltName": names}

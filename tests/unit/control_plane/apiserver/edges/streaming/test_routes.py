@@ -65,7 +65,7 @@ async def test_output_and_exit_code(path: Any, *, protocol: str) -> None:
 
 
 @scene(stream_path)
-async def test_a_command_may_have_hundreds_of_kilobytes(path: Any) -> None:
+async def test_exec_accepts_a_command_of_hundreds_of_kilobytes(path: Any) -> None:
     """Scripts are handed over as one word; upstream's servers take a mebibyte."""
     words = ["x" * 100_000] * 5
     async with websocket(path, command("echo", *words), V5) as ws:
@@ -128,7 +128,7 @@ async def test_base64_and_the_oldest_protocol(path: Any) -> None:
 
 
 @scene(stream_path)
-async def test_spdy_is_passed_on(path: Any) -> None:
+async def test_spdy_exec_is_proxied(path: Any) -> None:
     host, port = path.url.removeprefix("https://").split(":")
     headers = nodes.spdy_headers((V4, remotecommand.V3))
     answer = await http1.send(Target(host, int(port), path.context), "POST", command("cat", stdin=True), headers)
@@ -147,7 +147,7 @@ async def test_spdy_is_passed_on(path: Any) -> None:
 
 
 @scene(stream_path)
-async def test_a_client_that_leaves_ends_the_command(path: Any) -> None:
+async def test_client_disconnect_ends_the_exec_command(path: Any) -> None:
     async with websocket(path, command("cat", stdin=True), V5) as ws:
         await ws.send_bytes(b"\0x")
         first = await ws.receive()
@@ -169,7 +169,7 @@ async def test_attach_shows_what_the_container_writes(path: Any) -> None:
 
 
 @scene(stream_path)
-async def test_refusals_are_statuses(path: Any) -> None:
+async def test_exec_errors_are_returned_as_statuses(path: Any) -> None:
     connector = aiohttp.TCPConnector(ssl=path.context)
     upgrade = {"Connection": "Upgrade", "Upgrade": "SPDY/3.1", "X-Stream-Protocol-Version": V4}
 

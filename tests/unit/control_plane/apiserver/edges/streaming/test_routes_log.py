@@ -18,7 +18,7 @@ LOG = "/api/v1/namespaces/default/pods/web/log"
 
 
 @scene(stream_path)
-async def test_through_the_whole_path(path: Any) -> None:
+async def test_logs_and_their_errors_pass_from_kubelet_to_client(path: Any) -> None:
     file = Path(path.runtime.logs["app-0"])
     file.write_text("".join(line(number, f"line {number}") for number in range(1, 9)))
     connector = aiohttp.TCPConnector(ssl=path.context)
@@ -65,7 +65,7 @@ async def test_through_the_whole_path(path: Any) -> None:
 
 @pytest.mark.parametrize("protocol", ["", "binary.k8s.io", "base64.binary.k8s.io"])
 @scene(stream_path)
-async def test_in_websocket_messages(path: Any, *, protocol: str) -> None:
+async def test_logs_stream_over_websocket(path: Any, *, protocol: str) -> None:
     Path(path.runtime.logs["app-0"]).write_text(line(1, "one") + line(2, "two"))
     connector = aiohttp.TCPConnector(ssl=path.context)
     offered = (protocol,) if protocol else ()

@@ -15,7 +15,7 @@ POD = {
 
 
 @scene("with_api", disable_admission_plugins=("ServiceAccount", "DefaultTolerationSeconds"))
-async def test_what_is_left_out_does_nothing(api) -> None:  # type: ignore[no-untyped-def]
+async def test_disabled_plugins_do_not_run(api) -> None:  # type: ignore[no-untyped-def]
     made = await api.pods.create(POD)
     assert made["spec"].keys().isdisjoint({"serviceAccountName", "tolerations"})
 
@@ -30,12 +30,12 @@ async def test_what_is_left_out_does_nothing(api) -> None:  # type: ignore[no-un
         ({"enable_admission_plugins": ("Priority",), "disable_admission_plugins": ("Priority",)}, "both"),
     ],
 )
-def test_what_cannot_be_switched_is_refused(with_api, flags, named) -> None:  # type: ignore[no-untyped-def]
+def test_unsupported_plugin_flags_are_rejected(with_api, flags, named) -> None:  # type: ignore[no-untyped-def]
     with pytest.raises(ValueError, match=named):
         with_api(None, **flags)
 
 
-def test_what_runs_anyway_can_be_asked_for(with_api) -> None:  # type: ignore[no-untyped-def]
+def test_always_on_plugins_may_be_enabled_explicitly(with_api) -> None:  # type: ignore[no-untyped-def]
     async def test(api) -> None:  # type: ignore[no-untyped-def]
         assert (await api.pods.list()).items == []
 

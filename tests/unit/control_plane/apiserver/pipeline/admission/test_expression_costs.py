@@ -53,16 +53,16 @@ def test_functions_cost_by_the_size_of_their_arguments(call, most):
         "'a'" + ".trim()" * 20 + " == 'a'",
     ],
 )
-def test_counting_changes_no_result(text):
+def test_cost_tracking_does_not_change_results(text):
     assert evaluate(text, trim=" É😀 ") is True
 
 
-def test_counted_functions_see_what_follows_a_nul():
+def test_cost_tracked_functions_handle_nul_characters():
     text = "object.a.lowerAscii().endsWith('evil') && object.a.indexOf('E') == 2"
     assert evaluate(text, a="x\0EVIL") is True
 
 
-def test_counting_does_not_show_in_errors():
+def test_cost_tracking_does_not_appear_in_error_messages():
     with pytest.raises(CelError, match=r"^no such overload: \(int64\).trim\(\)$"):
         evaluate("object.number.trim()", number=1)
 
@@ -75,7 +75,7 @@ async def test_a_policys_validations_share_a_budget(api):
 
 
 @scene("with_api")
-async def test_a_variable_is_paid_for_once(api):
+async def test_variable_cost_is_charged_once(api):
     variables = [{"name": "may", "expression": f"{CHECK} && {CHECK}"}]
     await enforce(api, policy(*["variables.may"] * 29, f"variables.may && {CHECK}", variables=variables), binding())
     await api.configmaps.create(config_map())

@@ -59,7 +59,7 @@ async def test_only_an_ignored_failure_counts_as_failing_open(api, server, *, ki
 @pytest.mark.parametrize("kind", ["Mutating", "Validating"])
 @pytest.mark.parametrize("on_failure", ["Fail", "Ignore"])
 @scene("hooked")
-async def test_a_call_that_its_client_gives_up_is_no_failure_of_the_webhook(api, server, *, kind, on_failure):
+async def test_call_cancelled_by_the_client_is_not_counted_as_a_webhook_failure(api, server, *, kind, on_failure):
     asked, given_up = asyncio.Event(), asyncio.Event()
 
     async def failing_late(heard):
@@ -107,7 +107,7 @@ async def test_policies_checks_are_counted_by_action_with_the_time_they_took(api
     assert steps["admit", "CREATE", "false"] > 5
 
 
-def test_names_that_come_and_go_do_not_make_rows_without_end():
+def test_webhook_name_label_cardinality_is_bounded():
     metrics = AdmissionMetrics(RealClock())
     for number in (*range(MAX_NAMES + 5), 0):
         metrics.webhook(f"h{number}", "admit", "CREATE", CallOutcome(fails_open=True), 0.1)

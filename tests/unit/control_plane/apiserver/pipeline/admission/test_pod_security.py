@@ -94,12 +94,12 @@ BASELINE = [
 
 
 @pytest.mark.parametrize(("made", "text"), BASELINE)
-def test_the_baseline_forbids_what_leads_out_of_a_container(made, text):
+def test_baseline_level_forbids_privilege_escalations(made, text):
     assert said("baseline:latest", made) == text
     assert said("privileged:latest", made) == ""
 
 
-def test_the_restricted_standard_asks_for_as_little_as_possible():
+def test_restricted_level_requires_least_privilege():
     assert said("restricted:latest", pod(SAFE)) == ""
     assert said("baseline:latest", pod()) == ""
     bare = (
@@ -126,7 +126,7 @@ def test_the_restricted_standard_asks_for_as_little_as_possible():
     assert said("restricted:latest", {**root, "spec": {**root["spec"], "hostUsers": False}}) == ""
 
 
-def test_standards_are_those_of_the_release_that_is_named():
+def test_checks_follow_the_pinned_policy_version():
     assert said("baseline:v1.33", pod(container=PROBE)) == ""
     keepalive = pod(securityContext={"sysctls": [{"name": "net.ipv4.tcp_keepalive_time", "value": "1"}]})
     assert said("baseline:v1.28", keepalive) == "forbidden sysctls (net.ipv4.tcp_keepalive_time)"
@@ -144,7 +144,7 @@ def test_standards_are_those_of_the_release_that_is_named():
     assert said("baseline:v1.34", unmasked) == said("restricted:latest", unmasked) != ""
 
 
-def test_labels_say_what_is_enforced_and_what_is_warned_of():
+def test_namespace_labels_set_the_enforce_and_warn_levels():
     restricted = Standard(SecurityLevel.RESTRICTED)
     only_enforced = policy_of({f"{LABEL}enforce": "restricted"})
     assert (only_enforced.enforce, only_enforced.warn) == (restricted, restricted)
@@ -191,7 +191,7 @@ async def test_namespaces_refuse_pods_and_warn_of_templates(api, rest) -> None:
     assert "would violate PodSecurity" in response.headers["Warning"]
 
 
-def test_the_audit_log_has_what_breaks_the_audit_level(with_api, tmp_path):
+def test_audit_level_violations_are_annotated_in_the_audit_log(with_api, tmp_path):
     log = Log(tmp_path)
 
     async def body(api):
@@ -213,7 +213,7 @@ def test_the_audit_log_has_what_breaks_the_audit_level(with_api, tmp_path):
 
 
 @scene("with_rest")
-async def test_a_stricter_namespace_tells_of_the_pods_it_has(api, rest) -> None:
+async def test_tightening_a_namespace_level_warns_about_existing_pods(api, rest) -> None:
     await labelled(api, "n")
     await api.account("n")
     for name in ("b", "a"):

@@ -12,7 +12,7 @@ from tests.unit.control_plane.apiserver.api_cases import refused, service, servi
 
 
 @scene("with_api")
-async def test_a_service_gets_an_address_and_keeps_it(api) -> None:
+async def test_service_gets_a_cluster_ip_and_keeps_it(api) -> None:
     services = services_of(api)
     made = await services.create(service())
     spec = made["spec"]
@@ -27,7 +27,7 @@ async def test_a_service_gets_an_address_and_keeps_it(api) -> None:
 
 @pytest.mark.parametrize("address", ["10.96.1.1", "None"])
 @scene("with_api")
-async def test_who_changes_the_address_hears_that_it_stays(api, *, address) -> None:
+async def test_cluster_ip_is_immutable(api, *, address) -> None:
     services = services_of(api)
     await services.create(service())
     error = await refused(services.patch("s", {"spec": {"clusterIP": address}}, namespace="default"), 422)
@@ -36,7 +36,7 @@ async def test_who_changes_the_address_hears_that_it_stays(api, *, address) -> N
 
 
 @scene("with_api")
-async def test_an_address_is_free_again_after_its_service(api) -> None:
+async def test_cluster_ip_is_released_when_its_service_is_deleted(api) -> None:
     services = services_of(api)
     await services.create(service("a", clusterIP="10.96.0.77"))
     error = await refused(services.create(service("b", clusterIP="10.96.0.77")), 422)
@@ -47,7 +47,7 @@ async def test_an_address_is_free_again_after_its_service(api) -> None:
 
 
 @scene("with_api")
-async def test_node_ports_follow_the_type(api) -> None:
+async def test_node_ports_are_allocated_and_released_with_the_service_type(api) -> None:
     services = services_of(api)
     made = await services.create(service(kind="NodePort", ports=(80, 81)))
     ports = [port["nodePort"] for port in made["spec"]["ports"]]
@@ -65,7 +65,7 @@ async def test_node_ports_follow_the_type(api) -> None:
 
 
 @scene("with_api")
-async def test_a_load_balancer_gives_its_node_ports_back(api) -> None:
+async def test_load_balancer_releases_node_ports_only_when_they_are_removed(api) -> None:
     """Those that are taken out; who only says that it needs none keeps what it has."""
     services, none = services_of(api), {"allocateLoadBalancerNodePorts": False}
     made = await services.create(service("s", "LoadBalancer"))
@@ -81,7 +81,7 @@ async def test_a_load_balancer_gives_its_node_ports_back(api) -> None:
 
 
 @scene("with_api")
-async def test_ports_of_load_balancers_follow_their_fields(api) -> None:
+async def test_load_balancer_node_ports_and_health_check_port_follow_the_spec(api) -> None:
     services = services_of(api)
     bare = await services.create(service("bare", "LoadBalancer", allocateLoadBalancerNodePorts=False))
     assert "nodePort" not in bare["spec"]["ports"][0]
@@ -99,7 +99,7 @@ async def test_ports_of_load_balancers_follow_their_fields(api) -> None:
 
 
 @scene("with_api", service_cidr=("10.96.0.0/28",))
-async def test_a_full_range_is_given_out_once_each_even_at_the_same_time(api):
+async def test_concurrent_creates_exhaust_the_cidr_without_duplicate_ips(api):
     services = services_of(api)
     results = await asyncio.gather(
         *(services.create(service(f"s{number}")) for number in range(14)), return_exceptions=True
@@ -132,13 +132,13 @@ async def test_headless_services_without_selector_have_any_family(api, *, spec, 
 
 
 @scene("with_api")
-async def test_one_family_is_no_dual_stack(api):
+async def test_require_dual_stack_is_rejected_on_a_single_stack_cluster(api):
     error = await refused(services_of(api).create(service(selector=None, ipFamilyPolicy="RequireDualStack")), 422)
     assert "this cluster is not configured for dual-stack services" in error.message
 
 
 @scene("with_api", service_cidr=("10.96.0.0/16", "fd00:10:96::/112"))
-async def test_dual_stack_services_get_one_of_each(api):
+async def test_dual_stack_services_get_one_ip_per_family(api):
     services = services_of(api)
     made = await services.create(service(ipFamilyPolicy="PreferDualStack"))
     assert made["spec"]["ipFamilies"] == ["IPv4", "IPv6"]
@@ -172,7 +172,7 @@ def address(name, service):
 
 
 @scene("with_api")
-async def test_each_cluster_ip_is_an_address_object_as_long_as_its_service(api) -> None:
+async def test_cluster_ip_has_an_ipaddress_object_for_the_life_of_its_service(api) -> None:
     services, addresses = services_of(api), api.client().ipaddresses
     made = await services.create(service())
     name = made["spec"]["clusterIP"]
@@ -186,7 +186,7 @@ async def test_each_cluster_ip_is_an_address_object_as_long_as_its_service(api) 
 
 
 @scene("with_api")
-async def test_an_address_that_somebody_made_is_given_to_no_service(api) -> None:
+async def test_user_created_ipaddress_is_not_allocated_to_a_service(api) -> None:
     services, addresses = services_of(api), api.client().ipaddresses
     await addresses.create(address("10.96.0.7", "other"))
     error = await refused(services.create(service(clusterIP="10.96.0.7")), 422)
@@ -198,7 +198,7 @@ async def test_an_address_that_somebody_made_is_given_to_no_service(api) -> None
 
 
 @scene("with_api", service_cidr=("10.96.0.0/28",))
-async def test_another_range_gives_addresses_until_it_goes(api):
+async def test_extra_servicecidr_provides_ips_until_it_is_deleted(api):
     services, ranges = services_of(api), api.client().servicecidrs
     assert (await ranges.get("kubernetes"))["spec"]["cidrs"] == ["10.96.0.0/28"]
     for number in range(14):
@@ -222,7 +222,7 @@ async def test_another_range_gives_addresses_until_it_goes(api):
 
 
 @scene("with_api")
-async def test_small_print_of_services(api) -> None:
+async def test_service_validation_edge_cases(api) -> None:
     services = services_of(api)
     assert (await services.create(service("1st")))["metadata"]["name"] == "1st", "as since 1.36"
     await services.create(service("near", trafficDistribution="PreferSameNode"))
@@ -238,7 +238,7 @@ ELSEWHERE = {"type": "ExternalName", "externalName": "db.example"}
 @pytest.mark.parametrize("change", [{"type": "ClusterIP"}, {"type": "NodePort"}, ELSEWHERE])
 @pytest.mark.parametrize("node_ports", [True, False])
 @scene("with_api")
-async def test_what_is_no_load_balancer_any_more_loses_its_addresses(api, *, change, node_ports) -> None:
+async def test_changing_type_from_load_balancer_clears_its_status(api, *, change, node_ports) -> None:
     services = services_of(api)
     await services.create(service("s", "LoadBalancer", allocateLoadBalancerNodePorts=node_ports))
     status = {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}}
@@ -252,7 +252,7 @@ async def test_what_is_no_load_balancer_any_more_loses_its_addresses(api, *, cha
     ("kind", "change"), [("ClusterIP", {"externalIPs": None}), ("ClusterIP", ELSEWHERE), ("NodePort", ELSEWHERE)]
 )
 @scene("with_api")
-async def test_the_external_policy_goes_with_the_last_way_from_outside(api, *, kind, change) -> None:
+async def test_external_traffic_policy_is_cleared_when_no_longer_exposed(api, *, kind, change) -> None:
     services = services_of(api)
     await services.create(service("s", kind, externalIPs=["192.0.2.1"], externalTrafficPolicy="Local"))
     changed = await services.patch("s", {"spec": change}, namespace="default")
@@ -260,7 +260,7 @@ async def test_the_external_policy_goes_with_the_last_way_from_outside(api, *, k
 
 
 @scene("with_api")
-async def test_an_external_name_has_no_internal_policy(api) -> None:
+async def test_external_name_service_has_no_internal_traffic_policy(api) -> None:
     services = services_of(api)
     made = await services.create(service("a", "ExternalName", externalName="a.b", internalTrafficPolicy="Local"))
     await services.create(service("b"))
@@ -270,7 +270,7 @@ async def test_an_external_name_has_no_internal_policy(api) -> None:
 
 @pytest.mark.parametrize(("number", "why"), [(80, "is not in the valid range"), (30001, "is already allocated")])
 @scene("with_api")
-async def test_a_health_check_port_is_a_node_port_of_its_own(api, *, number, why) -> None:
+async def test_unavailable_health_check_node_port_is_rejected(api, *, number, why) -> None:
     local = {"externalTrafficPolicy": "Local", "healthCheckNodePort": number}
     asked = service("s", "LoadBalancer", [{"port": 80, "nodePort": 30001}], **local)
     error = await refused(services_of(api).create(asked), 500)
@@ -288,7 +288,7 @@ async def test_protocols_of_one_port_share_a_node_port_and_other_ports_do_not(ap
 
 
 @scene("with_api")
-async def test_a_finalizer_that_goes_by_the_status_frees_address_and_ports(api) -> None:
+async def test_removing_the_last_finalizer_via_status_releases_ip_and_ports(api) -> None:
     services = services_of(api)
     asked = service("s", "LoadBalancer", [{"port": 80, "nodePort": 30001}], clusterIP="10.96.0.77")
     await services.create({**asked, "metadata": {**asked["metadata"], "finalizers": ["example.com/cloud"]}})
@@ -298,7 +298,7 @@ async def test_a_finalizer_that_goes_by_the_status_frees_address_and_ports(api) 
 
 
 @scene("with_api", service_cidr=("fd00:10:96::/64", "10.96.0.0/16"))
-async def test_with_ipv6_first_every_address_is_in_its_range_however_wide(api):
+async def test_ipv6_primary_cluster_allocates_within_a_wide_cidr(api):
     services = services_of(api)
     for number in range(20):
         spec = (await services.create(service(f"s{number}", ipFamilyPolicy="RequireDualStack")))["spec"]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.control_plane.apiserver.pipeline.crd.columns import columns
 
 
-def test_columns_show_what_their_types_say():
+def test_printer_columns_are_formatted_by_type():
     given = [
         ("Text", "string", ".t", {"t": {"b": 2, "a": [1]}}, '{"a":[1],"b":2}'),
         ("Int", "integer", ".t", {"t": 5.0}, 5),

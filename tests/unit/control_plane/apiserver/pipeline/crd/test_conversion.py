@@ -129,7 +129,7 @@ async def test_reads_and_writes_go_through_the_webhook_once_per_object(api, hook
 
 
 @scene("with_hook")
-async def test_what_the_webhook_loses_is_lost_at_once(api, hook) -> None:
+async def test_fields_lost_in_conversion_are_missing_from_the_write_response(api, hook) -> None:
     """So that authors see that their versions do not go there and back: v1 has no zone."""
     tabs, watching = cron_tabs(api, "v2"), cron_tabs(api, "v2").watch(initial_events=True)
     seen = asyncio.create_task(_specs(watching, 3))
@@ -159,7 +159,7 @@ async def _specs(watching, count):
 
 
 @scene("with_hook")
-async def test_a_write_that_cannot_be_shown_is_done_nevertheless(api, hook) -> None:
+async def test_write_is_persisted_even_if_converting_the_response_fails(api, hook) -> None:
     def spoil(answer):
         if answer["response"]["convertedObjects"][0]["apiVersion"].endswith("v2"):
             answer["response"]["result"] = {"status": "Failure", "message": "not there yet"}
@@ -173,7 +173,7 @@ async def test_a_write_that_cannot_be_shown_is_done_nevertheless(api, hook) -> N
 
 
 @scene("with_hook")
-async def test_a_list_and_a_watch_ask_for_many_at_once(api, hook) -> None:
+async def test_list_and_watch_batch_their_conversions(api, hook) -> None:
     for number in range(5):
         await cron_tabs(api).create(cron_tab(f"tab-{number}"))
     found = (await cron_tabs(api, "v2").list()).items
@@ -189,7 +189,7 @@ async def test_a_list_and_a_watch_ask_for_many_at_once(api, hook) -> None:
 
 
 @scene("with_hook")
-async def test_fields_select_what_objects_are_in_the_version_asked_for(api, hook) -> None:
+async def test_field_selectors_apply_to_the_requested_version(api, hook) -> None:
     tabs, stored = cron_tabs(api, "v2"), cron_tabs(api)
 
     async def names(fields, **options):
@@ -250,7 +250,7 @@ async def _changes(watching, count):
     ],
 )
 @scene("with_hook")
-async def test_an_answer_that_makes_no_sense_is_not_believed(api, hook, *, spoil, message) -> None:
+async def test_invalid_conversion_response_is_rejected(api, hook, *, spoil, message) -> None:
     await cron_tabs(api).create(cron_tab())
     hook.spoil = spoil
     error = await refused(cron_tabs(api, "v2").get("a", namespace="default"), 500)
@@ -260,7 +260,7 @@ async def test_an_answer_that_makes_no_sense_is_not_believed(api, hook, *, spoil
 
 
 @scene("with_hook")
-async def test_metadata_is_not_the_webhooks_but_for_labels_and_annotations(api, hook) -> None:
+async def test_webhook_may_change_only_labels_and_annotations_in_metadata(api, hook) -> None:
     await cron_tabs(api).create(cron_tab())
 
     def spoil(answer):
@@ -282,7 +282,7 @@ async def test_metadata_is_not_the_webhooks_but_for_labels_and_annotations(api, 
 
 
 @scene("with_hook")
-async def test_a_webhook_that_is_away_spoils_only_what_needs_it(api, hook) -> None:
+async def test_unavailable_webhook_fails_only_requests_that_need_conversion(api, hook) -> None:
     await cron_tabs(api).create(cron_tab())
     hook.http.stop("hook.test:443")
     await refused(cron_tabs(api, "v2").list(), 500)
@@ -303,7 +303,7 @@ async def test_a_webhook_that_is_away_spoils_only_what_needs_it(api, hook) -> No
 
 
 @scene("with_api")
-async def test_a_placeholder_for_the_webhooks_authority_waits_for_the_true_one(api) -> None:
+async def test_crd_with_a_placeholder_ca_bundle_is_not_established_until_replaced(api) -> None:
     bundles = [base64.b64encode(text).decode() for text in (b"\n", b"x", b"-----BEGIN CERTIFICATE-----")]
     made = converted_definition()
     config = made["spec"]["conversion"]["webhook"]["clientConfig"]
@@ -332,7 +332,7 @@ async def test_a_placeholder_for_the_webhooks_authority_waits_for_the_true_one(a
 
 
 @scene("with_hook")
-async def test_a_webhook_is_given_no_more_at_a_time_than_it_may_answer(api, hook, *, monkeypatch) -> None:
+async def test_conversion_batches_are_bounded_by_size(api, hook, *, monkeypatch) -> None:
     monkeypatch.setattr(conversion, "BATCH_BYTES", 10_000)
     monkeypatch.setattr(conversion, "MAX_ANSWER_BYTES", 15_000)
     for number in range(10):
@@ -344,7 +344,7 @@ async def test_a_webhook_is_given_no_more_at_a_time_than_it_may_answer(api, hook
 
 
 @scene("with_api")
-async def test_what_the_stored_version_does_not_have_is_gone_at_once(api) -> None:
+async def test_write_response_is_pruned_and_defaulted_by_the_storage_version(api) -> None:
     """And its defaults are there at once; those of another version are for who writes in that one."""
     one = {"cronSpec": {"type": "string"}, "a": {"type": "string", "default": "c"}}
     two = {"cronSpec": {"type": "string"}, "a": {"type": "string"}, "b": {"type": "string", "default": "d"}}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.control_plane.apiserver.pipeline.crd.names import names_status, needs_names
 
 
-def test_names_are_accepted_as_far_as_they_are_free():
+def test_crd_names_are_accepted_only_if_they_do_not_conflict():
     def crd(name, kind, **rest):
         names = {"plural": name, "singular": name[:-1], "kind": kind, "listKind": kind + "List", **rest}
         return {"metadata": {"name": name}, "spec": {"group": "g.io", "names": names}}

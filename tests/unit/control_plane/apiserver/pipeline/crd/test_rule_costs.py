@@ -125,12 +125,12 @@ def costs(monkeypatch):
         ("oldSelf.text == self.text", 8),
     ],
 )
-def test_rules_cost_what_upstream_says(costs, rule, cost):
+def test_estimated_rule_costs_match_upstream(costs, rule, cost):
     complaints(ruled(SPEC, rule))
     assert costs == [cost]
 
 
-def test_a_rule_costs_as_often_as_there_can_be_its_value(costs):
+def test_rule_cost_is_multiplied_by_its_maximum_cardinality(costs):
     """Without a bound, as often as a request can hold it."""
     rule = "self == 'abc'"
     complaints(items(ruled(text(10), rule), 7))
@@ -139,7 +139,7 @@ def test_a_rule_costs_as_often_as_there_can_be_its_value(costs):
     assert costs == [7 * 2, 35 * 2, (3 << 20) // 3 * 2]
 
 
-def test_an_optional_old_value_costs_no_more_than_it_says(costs):
+def test_estimated_cost_of_a_rule_with_optional_old_self(costs):
     complaints(ruled(SPEC, "oldSelf.hasValue() || self.count > 1", optionalOldSelf=True))
     assert costs == [5]
 
@@ -165,7 +165,7 @@ def test_a_message_that_may_cost_too_much_is_refused():
     assert said.startswith("Forbidden: estimated messageExpression cost exceeds budget by factor of more than 100x")
 
 
-def test_all_rules_together_are_bounded_and_the_dearest_named():
+def test_total_schema_cost_is_bounded_and_the_costliest_rules_are_named():
     one = items(ruled(object_of(n=NUMBER), "self.n > 1"), RULE_LIMIT // 3)
     most = SCHEMA_LIMIT // RULE_LIMIT
     assert complaints(object_of(**{f"a{index}": one for index in range(most)})) == {}
@@ -181,7 +181,7 @@ def test_all_rules_together_are_bounded_and_the_dearest_named():
     }
 
 
-def test_what_was_stored_stays_however_dear():
+def test_stored_rules_are_exempt_from_the_cost_limit():
     dear = ruled(object_of(a=items(text())), "self.a.all(x, self.a.all(y, x == y))")
     assert complaints(dear) and complaints(dear, old=True) == {}
 
@@ -195,7 +195,7 @@ def test_numbers_of_different_types_are_compared(rule, holds):
     assert Environment({"self": "dyn"}).compile(rule).evaluate({"self": {"ratio": 1.5}}) is holds
 
 
-def test_a_number_equals_only_its_own_type():
+def test_equality_between_double_and_int_does_not_compile():
     (said,) = complaints(ruled(SPEC, "self.ratio == 1")).values()
     assert "no matching overload for '_==_' applied to '(double, int)'" in said
 

@@ -13,7 +13,7 @@ TEXT = {"type": "string"}
 NUMBER = {"type": "integer"}
 
 
-def test_a_rule_that_fails_says_what_and_where():
+def test_failed_rule_reports_its_message_and_field_path():
     schema = ruled(
         OBJECT,
         {"rule": "self.low < self.high", "message": "low must be low", "fieldPath": ".low"},
@@ -45,7 +45,7 @@ def test_a_rule_that_fails_says_what_and_where():
     assert judged(entries, {"map": {"a": 0}}) == ["map[a]: Invalid value: 0: failed rule: self > 0"]
 
 
-def test_transition_rules_compare_what_can_be_compared():
+def test_transition_rules_apply_only_to_correlated_values():
     item = {"type": "object", "properties": {"name": TEXT, "size": ruled(NUMBER, "self >= oldSelf")}}
     listed = {
         "type": "array",
@@ -61,7 +61,7 @@ def test_transition_rules_compare_what_can_be_compared():
     assert judged(schema, {"list": [{"name": "a", "size": 2}]}) == []
 
 
-def test_an_optional_old_value():
+def test_optional_old_self_rule_runs_on_create_and_update():
     schema = ruled(
         OBJECT,
         {"rule": "oldSelf.hasValue() ? oldSelf.value().x == self.x : self.x == 1", "optionalOldSelf": True},
@@ -71,13 +71,13 @@ def test_an_optional_old_value():
     assert len(judged(schema, {"x": 2})) == 1 and len(judged(schema, {"x": 3}, {"x": 2})) == 1
 
 
-def test_what_did_not_change_may_stay_wrong():
+def test_ratcheting_allows_unchanged_invalid_values():
     schema = {"type": "object", "properties": {"a": ruled(NUMBER, "self > 5"), "b": NUMBER}}
     assert judged(schema, {"a": 1, "b": 2}, {"a": 1, "b": 1}) == []
     assert judged(schema, {"a": 2, "b": 2}, {"a": 1, "b": 1}) == ["a: Invalid value: 2: failed rule: self > 5"]
 
 
-def test_what_rules_may_cost_is_bounded():
+def test_runtime_rule_cost_is_bounded():
     items = ruled({"type": "object", "additionalProperties": NUMBER}, *["self.size() >= 0"] * 10)
     schema = {"type": "object", "properties": {"list": {"type": "array", "items": items}}}
     many = {"list": [{"a": 1}] * (budget.BUDGET // (10 * budget.EVALUATION))}
@@ -85,7 +85,7 @@ def test_what_rules_may_cost_is_bounded():
     assert len(found) == 1 and found[0].endswith(EXHAUSTED)
 
 
-def test_a_new_rule_spares_the_items_of_a_plain_list_until_the_list_changes():
+def test_ratcheting_spares_atomic_list_items_until_the_list_changes():
     item = {**OBJECT, "properties": {"a": ruled(NUMBER, "self < 5")}}
     root = {**OBJECT, "properties": {"list": {"type": "array", "items": item}, "b": NUMBER}}
     old = {"list": [{"a": 9}]}
@@ -101,5 +101,5 @@ def test_a_new_rule_spares_the_items_of_a_plain_list_until_the_list_changes():
         "quantity('1Gi') == quantity('1024Mi')",
     ],
 )
-def test_lists_are_joined_and_ranges_and_quantities_compared_by_their_meaning(rule):
+def test_list_cidr_and_quantity_operators_use_semantic_values(rule):
     assert judged(ruled(OBJECT, rule), {}) == []

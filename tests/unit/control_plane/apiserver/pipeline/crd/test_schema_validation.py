@@ -32,7 +32,7 @@ def object_of(**properties):
     return {"type": "object", "properties": properties}
 
 
-def test_every_level_says_what_it_is():
+def test_structural_schema_requires_a_type_at_every_level():
     assert complaints({}) == {"type": "Required value: must not be empty at the root"}
     assert complaints({"type": "array", "items": {"type": "string"}}) == {
         "type": 'Invalid value: "array": must be object at the root'
@@ -50,7 +50,7 @@ def test_every_level_says_what_it_is():
 
 
 @pytest.mark.parametrize("name", ["allOf", "anyOf", "oneOf"])
-def test_combinations_only_restrict(name):
+def test_logical_junctors_may_contain_only_value_validations(name):
     nested = {"type": "string", "default": "x", "description": "d", "x-kubernetes-int-or-string": True}
     found = complaints(object_of(a={"type": "string", name: [nested]}))
     assert {field.rpartition(".")[2]: text.partition(": ")[2] for field, text in found.items()} == {
@@ -64,7 +64,7 @@ def test_combinations_only_restrict(name):
     assert complaints(object_of(a={"x-kubernetes-int-or-string": True, "allOf": [{"anyOf": any_of}]})) == {}
 
 
-def test_metadata_is_the_servers():
+def test_schema_may_not_redefine_metadata_or_kind():
     labels = {"type": "object", "properties": {"labels": {"type": "object"}}}
     assert complaints(object_of(metadata=labels)) == {
         "properties[metadata]": "Forbidden: must not specify anything other than name and generateName, "
@@ -81,7 +81,7 @@ def test_metadata_is_the_servers():
     }
 
 
-def test_what_is_not_supported_is_named():
+def test_unsupported_schema_keywords_are_rejected_by_field():
     root = object_of(
         a={"type": "object", "additionalProperties": False, "properties": {"x": {"type": "string"}}},
         also={"type": "object", "additionalProperties": True, "properties": {"x": {"type": "string"}}},
@@ -111,7 +111,7 @@ def test_what_is_not_supported_is_named():
     )
 
 
-def test_list_types_and_their_keys():
+def test_list_types_and_map_keys_are_validated():
     item = object_of(name={"type": "string"}, deep={"type": "object"})
 
     def listed(**rest):
@@ -138,7 +138,7 @@ def test_list_types_and_their_keys():
     assert "supported values" in listed(**{"x-kubernetes-list-type": "bag"})["properties[a].x-kubernetes-list-type"]
 
 
-def test_defaults_are_what_the_schema_allows():
+def test_defaults_must_conform_to_the_schema():
     assert complaints(object_of(a={"type": "integer", "default": "x"})) == {
         "properties[a].default": 'Invalid value: "string":  in body must be of type integer: "string"'
     }
@@ -170,7 +170,7 @@ def test_selectable_fields_are_scalars_of_the_schema():
 
 
 @scene("with_api")
-async def test_names_versions_columns_and_conversion(api) -> None:
+async def test_crd_names_versions_columns_and_conversion_are_validated(api) -> None:
     crd = definition()
     crd["metadata"]["name"] = "other.stable.example.com"
     crd["spec"]["scope"] = "Somewhere"
@@ -201,7 +201,7 @@ async def test_names_versions_columns_and_conversion(api) -> None:
 
 
 @scene("with_api")
-async def test_what_cannot_be_decoded_is_refused_wherever_it_stands(api) -> None:
+async def test_undecodable_schema_is_rejected_at_any_depth(api) -> None:
     for broken in (
         {"type": "array", "items": {"type": 5}},
         {"type": "object", "additionalProperties": {"properties": 5}},
@@ -216,7 +216,7 @@ async def test_what_cannot_be_decoded_is_refused_wherever_it_stands(api) -> None
 
 
 @scene("with_api")
-async def test_an_established_definition_keeps_its_scope_and_kind(api) -> None:
+async def test_established_crd_scope_and_kind_are_immutable(api) -> None:
     crd = await established(api, definition())
     crd["spec"]["scope"] = "Cluster"
     crd["spec"]["names"]["kind"] = "Other"
@@ -225,7 +225,7 @@ async def test_an_established_definition_keeps_its_scope_and_kind(api) -> None:
 
 
 @scene("with_api")
-async def test_the_status_of_a_definition_has_a_subresource(api) -> None:
+async def test_crd_has_a_status_subresource(api) -> None:
     crd = await established(api, definition())
     status = await definitions(api).get(crd["metadata"]["name"], subresource="status")
     status["status"]["conditions"].append(
@@ -264,7 +264,7 @@ def big_schema():
 
 
 @scene("with_api")
-async def test_a_definition_as_large_as_there_are_is_checked_and_served_in_no_time(api):
+async def test_very_large_crd_is_validated_and_served_quickly(api):
     made = schema(big_schema())
     assert len(json.dumps(made)) > 250_000
     started = time.process_time()

@@ -89,7 +89,7 @@ def rich_definition():
 
 
 @scene("with_api")
-async def test_definitions(api) -> None:
+async def test_fuzzed_crds_never_cause_an_internal_error(api) -> None:
     rng = random.Random(11)
     codes: dict[int, int] = {}
     for _ in range(ROUNDS):
@@ -104,7 +104,7 @@ async def test_definitions(api) -> None:
 
 
 @scene("with_api")
-async def test_definitions_that_were_taken_can_be_served(api) -> None:
+async def test_accepted_fuzzed_crds_can_be_served(api) -> None:
     rng = random.Random(12)
     made = 0
     for _ in range(100 * SERVED):
@@ -130,7 +130,7 @@ async def test_definitions_that_were_taken_can_be_served(api) -> None:
 
 
 @scene("with_api")
-async def test_objects(api) -> None:
+async def test_fuzzed_custom_resources_are_accepted_or_rejected_cleanly(api) -> None:
     await established(api, rich_definition())
     rng = random.Random(13)
     good = cron_tab(

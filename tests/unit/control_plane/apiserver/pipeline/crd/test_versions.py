@@ -22,7 +22,7 @@ from tests.unit.control_plane.apiserver.crd_cases import (
 
 
 @scene("with_api")
-async def test_values_are_what_the_schema_allows(api) -> None:
+async def test_custom_resources_are_validated_against_the_schema(api) -> None:
     await established(api, definition())
     bad = cron_tab(replicas=11, color="blue", tags=["a", "a"], port=True, weights={"x": "heavy"})
     bad["spec"]["cronSpec"] = "never"
@@ -71,7 +71,7 @@ async def test_an_update_needs_a_resource_version_and_strategic_patches_are_refu
 
 
 @scene("with_api")
-async def test_status_is_apart_where_the_definition_says_so(api) -> None:
+async def test_status_subresource_is_separate_when_the_crd_enables_it(api) -> None:
     await established(api, definition())
     made = await cron_tabs(api).create({**cron_tab(), "status": {"phase": "Up"}})
     assert "status" not in made
@@ -94,7 +94,7 @@ async def test_status_is_apart_where_the_definition_says_so(api) -> None:
 
 
 @scene("with_api")
-async def test_a_new_object_has_the_status_that_the_schema_gives_it(api) -> None:
+async def test_new_custom_resource_gets_the_status_default_of_its_schema(api) -> None:
     """As Gateways wait for a controller."""
     pending = {"type": "object", "default": {"phase": "Pending"}, "properties": {"phase": {"type": "string"}}}
     given = schema(SPEC)
@@ -106,7 +106,7 @@ async def test_a_new_object_has_the_status_that_the_schema_gives_it(api) -> None
 
 
 @scene("with_api")
-async def test_scale_reads_and_writes_the_paths_of_the_definition(api) -> None:
+async def test_scale_subresource_uses_the_json_paths_of_the_crd(api) -> None:
     await established(api, definition())
     made = await cron_tabs(api).create(cron_tab(replicas=2))
     await cron_tabs(api).update_status({**made, "status": {"replicas": 1, "selector": "app=x"}})
@@ -122,7 +122,7 @@ async def test_scale_reads_and_writes_the_paths_of_the_definition(api) -> None:
 
 
 @scene("with_api")
-async def test_several_versions_of_one_object(api) -> None:
+async def test_custom_resource_is_served_and_pruned_per_version(api) -> None:
     narrow = {"type": "object", "properties": {"cronSpec": {"type": "string"}, "kept": {"type": "string"}}}
     versions = [
         version(),
@@ -144,7 +144,7 @@ async def test_several_versions_of_one_object(api) -> None:
 
 
 @scene("with_api")
-async def test_defaults_follow_the_schema_on_stored_objects(api) -> None:
+async def test_new_schema_defaults_apply_to_stored_objects_on_read(api) -> None:
     crd = await established(api, definition())
     await cron_tabs(api).create(cron_tab())
     spec = {**SPEC, "properties": {**SPEC["properties"], "zone": {"type": "string", "default": "UTC"}}}
@@ -212,7 +212,7 @@ async def test_watch_sees_changes_and_selectable_fields_select(api) -> None:
 
 
 @scene("with_api")
-async def test_rules_in_cel_on_create_and_on_update(api) -> None:
+async def test_cel_rules_are_enforced_on_create_and_update(api) -> None:
     spec = {**SPEC, "properties": dict(SPEC["properties"])}
     spec["properties"]["image"] = {
         "type": "string",
@@ -246,7 +246,7 @@ async def test_rules_in_cel_on_create_and_on_update(api) -> None:
 
 
 @scene("with_api")
-async def test_what_did_not_change_is_not_refused_again(api) -> None:
+async def test_ratcheting_allows_unchanged_invalid_fields(api) -> None:
     crd = await established(api, definition())
     await cron_tabs(api).create(cron_tab(replicas=9))
     spec = {**SPEC, "properties": {**SPEC["properties"], "replicas": {"type": "integer", "maximum": 5}}}
@@ -290,7 +290,7 @@ async def test_a_custom_kind_named_like_a_built_in_one_is_deleted_like_any_other
 
 
 @scene("with_api")
-async def test_nobody_owns_fields_of_an_object_that_came_with_a_status_of_another_type(api) -> None:
+async def test_wrongly_typed_status_leaves_the_object_without_managed_fields(api) -> None:
     """A write of the object itself does not set its status, which therefore is not complained of."""
     whole = schema()
     whole["openAPIV3Schema"]["properties"]["status"] = {

@@ -7,7 +7,7 @@ from tests.unit.control_plane.apiserver.api_cases import MERGE
 
 
 @scene("with_rest")
-async def test_a_certificate_is_approved_through_its_own_door_only(_api, http) -> None:
+async def test_csr_is_approved_only_through_the_approval_subresource(_api, http) -> None:
     from base64 import b64encode
 
     csrs = "/apis/certificates.k8s.io/v1/certificatesigningrequests"

@@ -7,7 +7,7 @@ from tests.unit.control_plane.apiserver.api_cases import pod, refused
 
 
 @scene("with_api")
-async def test_binding_happens_once(api) -> None:
+async def test_pod_can_be_bound_only_once(api) -> None:
     await api.account()
     await api.pods.create(pod())
     binding = {

@@ -8,7 +8,7 @@ from tests.unit.control_plane.apiserver.pipeline.pod_cases import pod
 
 
 @scene("with_api")
-async def test_debug_containers_come_by_their_subresource_only(api) -> None:
+async def test_ephemeral_containers_are_added_only_through_their_subresource(api) -> None:
     await api.account()
     made = await api.pods.create(pod())
     debug = {"name": "debug", "image": "busybox:1"}

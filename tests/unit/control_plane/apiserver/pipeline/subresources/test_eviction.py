@@ -7,7 +7,7 @@ from tests.unit.control_plane.apiserver.api_cases import pod, refused
 
 
 @scene("with_api")
-async def test_eviction_is_refused_by_a_spent_budget(api) -> None:
+async def test_eviction_is_rejected_when_the_pdb_allows_no_disruptions(api) -> None:
     await api.account()
     await api.pods.create(pod("p", node="n1", labels={"app": "x"}))
     status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}

@@ -7,7 +7,7 @@ from tests.unit.control_plane.apiserver.api_cases import config_map, refused
 
 
 @scene("with_api")
-async def test_namespaces_end_by_finalize(api) -> None:
+async def test_terminating_namespace_is_removed_by_the_finalize_subresource(api) -> None:
     spaces = api.client().resource("", "v1", "namespaces")
     made = await spaces.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "n"}})
     assert made["metadata"]["labels"] == {"kubernetes.io/metadata.name": "n"}

@@ -37,7 +37,7 @@ async def node(api, cpu="2", memory="1Gi"):
 
 
 @scene("with_api")
-async def test_every_verb_resizes_and_counts_a_generation(api) -> None:
+async def test_every_verb_resizes_and_increments_the_generation(api) -> None:
     await api.account()
     made = await api.pods.create(pod())
     assert made["metadata"]["generation"] == 1
@@ -79,7 +79,7 @@ async def test_every_verb_resizes_and_counts_a_generation(api) -> None:
 
 
 @scene("with_api")
-async def test_the_pod_itself_stays_as_it_is(api) -> None:
+async def test_resize_outside_the_subresource_invalid_or_unauthorized_is_rejected(api) -> None:
     await api.account()
     await api.pods.create(pod())
     error = await refused(api.pods.patch("p", change(cpu="200m"), type=PatchType.STRATEGIC, namespace="default"), 422)
@@ -103,7 +103,7 @@ async def test_the_pod_itself_stays_as_it_is(api) -> None:
 
 
 @scene("with_api")
-async def test_editors_may_resize_and_node_agents_may_not(api) -> None:
+async def test_editors_may_resize_and_kubelets_may_not(api) -> None:
     await api.account()
     await node(api)
     binding = {
@@ -130,7 +130,7 @@ async def test_editors_may_resize_and_node_agents_may_not(api) -> None:
 
 
 @scene("with_api")
-async def test_a_bound_pod_does_not_outgrow_its_node(api) -> None:
+async def test_resize_beyond_node_capacity_is_rejected(api) -> None:
     await api.account()
     await node(api, cpu="400m")
     await api.pods.create(pod(nodeName="n"))

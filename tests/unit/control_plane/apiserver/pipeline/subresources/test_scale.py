@@ -37,7 +37,7 @@ async def test_scale_reads_and_writes_replicas(api) -> None:
 
 
 @scene("with_rest")
-async def test_subresources_are_the_named_objects(api, http) -> None:
+async def test_subresource_body_must_name_the_object_in_the_url(api, http) -> None:
     await api.account()
     await http.call("POST", f"{APPS}/deployments", json=labelled_deployment())
     scale = {"metadata": {"name": "other"}, "spec": {"replicas": 3}}

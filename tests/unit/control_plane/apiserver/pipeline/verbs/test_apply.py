@@ -18,7 +18,7 @@ async def test_server_side_apply_creates_merges_and_conflicts(api) -> None:
 
 
 @scene("with_rest")
-async def test_an_applied_list_element_without_its_key_has_the_empty_one(_api, http) -> None:
+async def test_applied_list_item_without_its_key_fails_validation(_api, http) -> None:
     template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"image": "a"}]}}
     spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template}
     body = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "a"}, "spec": spec}

@@ -28,7 +28,7 @@ async def test_bad_bodies_get_the_status_that_says_why(api) -> None:
 
 @pytest.mark.parametrize("method", ["POST", "PUT", "PATCH", "DELETE"])
 @scene("with_rest")
-async def test_writes_with_senseless_options_name_their_kind_of_options(_api, http, *, method):
+async def test_invalid_write_options_are_rejected_naming_the_options_kind(_api, http, *, method):
     await http.call("POST", CONFIG_MAPS, json=named_map())
     path = CONFIG_MAPS if method == "POST" else f"{CONFIG_MAPS}/cm"
     kind = {"POST": "Create", "PUT": "Update", "PATCH": "Patch", "DELETE": "Delete"}[method] + "Options"
@@ -56,7 +56,7 @@ async def test_force_is_for_apply_only(_api, http) -> None:
 
 
 @scene("with_rest")
-async def test_who_writes_something_odd_is_told(api, http) -> None:
+async def test_pod_spec_warnings_are_sent_on_create_and_on_workload_spec_changes(api, http) -> None:
     """And again when the specification changes, but for pods, which controllers change all the time."""
     await api.account()
     old = {"node-role.kubernetes.io/master": ""}

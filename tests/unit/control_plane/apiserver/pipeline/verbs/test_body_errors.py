@@ -69,7 +69,7 @@ BAD = {
 
 
 @scene("with_rest")
-async def test_a_bad_object_is_answered_with_its_first_errors(api, http) -> None:
+async def test_validation_error_response_is_capped_to_the_first_errors(api, http) -> None:
     await api.account()
     await established(api, definition(versions=[version(schema=schema(SPEC))]))
     for what, (path, obj, code) in BAD.items():
@@ -82,7 +82,7 @@ async def test_a_bad_object_is_answered_with_its_first_errors(api, http) -> None
 
 
 @scene("with_api")
-async def test_large_definitions_and_objects_keep_their_rules(api) -> None:
+async def test_cel_rules_are_enforced_on_large_crds_and_objects(api) -> None:
     rule = {"rule": "self.low < self.high", "messageExpression": "self.high == 1 ? 'not below 1' : 'wrong'"}
     numbers = {"type": "object", "required": ["low", "high"], "x-kubernetes-validations": [rule]}
     numbers["properties"] = {"low": {"type": "integer"}, "high": {"type": "integer"}}

@@ -51,7 +51,7 @@ APPS = "/apis/apps/v1/namespaces/default"
 
 @pytest.mark.parametrize("plural", LEFT_OUT)
 @scene("with_api")
-async def test_what_a_manifest_leaves_out_is_there(api, *, plural) -> None:
+async def test_omitted_required_fields_are_returned_empty(api, *, plural) -> None:
     path, empty = LEFT_OUT[plural][3:]
     created = await resource(api, plural).create(made(plural))
     assert at(created, path) == empty
@@ -62,7 +62,7 @@ async def test_what_a_manifest_leaves_out_is_there(api, *, plural) -> None:
 
 @pytest.mark.parametrize("plural", ["statefulsets", "networkpolicies", "endpointslices"])
 @scene("with_api")
-async def test_what_an_earlier_release_stored_without_it_has_it_too(api, *, plural) -> None:
+async def test_required_fields_are_filled_in_for_objects_from_earlier_releases(api, *, plural) -> None:
     """Or the next update would count as a change of the specification, and be refused for a StatefulSet."""
     path, empty = LEFT_OUT[plural][3:]
     stored = await resource(api, plural).create(made(plural))
@@ -104,7 +104,7 @@ async def test_a_condition_needs_a_reason_and_gets_a_message(api) -> None:
 
 
 @scene("with_rest")
-async def test_an_empty_deployment_lacks_only_what_has_no_default(_api, http) -> None:
+async def test_empty_deployment_reports_only_fields_without_defaults(_api, http) -> None:
     for given in ({}, {"spec": {}}, {"spec": {"template": {}}}):
         response, status = await http.call("POST", f"{APPS}/deployments", json={"metadata": {"name": "x"}, **given})
         assert response.status == 422

@@ -10,7 +10,7 @@ SCALING = {"maxReplicas": 1, "scaleTargetRef": {"apiVersion": "apps/v1", "kind":
 
 
 @scene("with_api")
-async def test_create_sets_what_is_the_servers_and_reads_give_it_back(api) -> None:
+async def test_create_sets_server_owned_metadata_and_reads_return_it(api) -> None:
     made = await api.configmaps.create(config_map(a="1"))
     data = made["metadata"]
     assert data["uid"] and data["creationTimestamp"].endswith("Z") and int(data["resourceVersion"]) > 0
@@ -34,7 +34,7 @@ async def test_generate_name_gives_fresh_names(api) -> None:
 
 
 @scene("with_rest")
-async def test_a_new_object_names_no_state_and_keeps_a_generation_that_nobody_counts(_api, http) -> None:
+async def test_create_rejects_a_resource_version_and_keeps_an_unmanaged_generation(_api, http) -> None:
     for version, expected in (("12", 400), ("0", 201), ("x", 201)):
         metadata = {"name": f"v{version}", "resourceVersion": version, "generation": 443}
         response, made = await http.call("POST", CONFIG_MAPS, json={"metadata": metadata})
@@ -56,14 +56,14 @@ async def test_a_generation_is_not_negative(_api, http) -> None:
 
 
 @scene("with_rest")
-async def test_events_have_any_finalizer_that_is_a_name(_api, http) -> None:
+async def test_events_accept_unqualified_finalizer_names(_api, http) -> None:
     event = {"metadata": {"name": "e", "finalizers": ["bogus"]}, "involvedObject": {"namespace": "default"}}
     response, _ = await http.call("POST", "/api/v1/namespaces/default/events", json=event)
     assert response.status == 201
 
 
 @scene("with_rest")
-async def test_policies_of_scaling_that_are_none_are_refused(_api, http) -> None:
+async def test_hpa_with_an_empty_scaling_policy_list_is_rejected(_api, http) -> None:
     """Left out they have defaults."""
     path = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
     for policies, code in (({}, 201), ({"policies": []}, 422)):
@@ -73,7 +73,7 @@ async def test_policies_of_scaling_that_are_none_are_refused(_api, http) -> None
 
 
 @scene("with_api")
-async def test_a_generated_name_that_is_taken_is_made_anew(api, *, monkeypatch) -> None:
+async def test_generate_name_retries_on_collision(api, *, monkeypatch) -> None:
     suffixes = iter(("taken", "taken", "taken", "free"))
     monkeypatch.setattr(generate, "suffix", lambda _rng: next(suffixes))
     wanted = {"metadata": {"generateName": "c-"}, "data": {"a": "b"}}

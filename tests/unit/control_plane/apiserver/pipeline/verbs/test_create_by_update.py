@@ -77,7 +77,7 @@ OTHER = f'metadata.uid: Invalid value: "{UID}": field is immutable'
 
 
 @scene("with_api")
-async def test_an_exported_object_is_not_taken_for_another(api) -> None:
+async def test_apply_with_a_stale_uid_is_rejected(api) -> None:
     """One that was applied with its uid: there is none, or one that was made anew under the name."""
     applied = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c", "uid": UID}}
     for code, message in ((409, GONE), (422, OTHER)):
@@ -89,7 +89,7 @@ async def test_an_exported_object_is_not_taken_for_another(api) -> None:
 
 
 @scene("with_api")
-async def test_a_put_makes_what_had_a_version_but_not_what_had_a_uid(api) -> None:
+async def test_create_by_put_ignores_resource_version_but_rejects_a_uid(api) -> None:
     leases = api.client().resource("coordination.k8s.io", "v1", "leases")
     gone = lease()
     gone["metadata"]["uid"] = UID

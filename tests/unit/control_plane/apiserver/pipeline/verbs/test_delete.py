@@ -36,7 +36,7 @@ async def test_propagation_becomes_finalizers(api) -> None:
 
 
 @scene("with_rest")
-async def test_without_a_propagation_policy_jobs_and_replication_controllers_leave_their_pods(api, http):
+async def test_jobs_and_replication_controllers_orphan_their_pods_by_default(api, http):
     template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "c:1"}]}}
     merge = {"Content-Type": "application/merge-patch+json"}
 
@@ -57,7 +57,7 @@ async def test_without_a_propagation_policy_jobs_and_replication_controllers_lea
 
 
 @scene("with_api")
-async def test_events_have_no_dependents_to_wait_for(api) -> None:
+async def test_events_are_deleted_at_once_whatever_the_propagation_policy(api) -> None:
     events = api.client().resource("", "v1", "events")
     about = {"kind": "Pod", "name": "p", "namespace": "default"}
     for policy in ("Foreground", "Orphan"):
@@ -101,7 +101,7 @@ async def test_delete_collection_honours_selectors(api) -> None:
     ],
 )
 @scene("with_rest")
-async def test_delete_options_that_are_none_delete_nothing(_api, http, *, options) -> None:
+async def test_malformed_delete_options_are_rejected_and_delete_nothing(_api, http, *, options) -> None:
     await http.call("POST", CONFIG_MAPS, json=named_map())
     response, status = await http.call("DELETE", f"{CONFIG_MAPS}/cm", json=options)
     assert (response.status, status["reason"]) == (400, "BadRequest")
@@ -109,7 +109,7 @@ async def test_delete_options_that_are_none_delete_nothing(_api, http, *, option
 
 
 @scene("with_rest")
-async def test_a_deletion_of_another_state_names_the_kind(_api, http) -> None:
+async def test_failed_delete_precondition_names_the_kind(_api, http) -> None:
     await http.call("POST", CONFIG_MAPS, json={"metadata": {"name": "a"}})
     response, status = await http.call("DELETE", f"{CONFIG_MAPS}/a", json={"preconditions": {"uid": "abc"}})
     assert response.status == 409
@@ -117,7 +117,7 @@ async def test_a_deletion_of_another_state_names_the_kind(_api, http) -> None:
 
 
 @scene("with_rest")
-async def test_a_namespaces_end_is_no_generation(_api, http) -> None:
+async def test_deleting_a_namespace_does_not_increment_its_generation(_api, http) -> None:
     await http.call("POST", "/api/v1/namespaces", json={"metadata": {"name": "a", "generation": 5}})
     _, ending = await http.call("DELETE", "/api/v1/namespaces/a")
     assert ending["metadata"]["generation"] == 5

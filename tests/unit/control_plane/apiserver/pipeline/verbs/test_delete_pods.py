@@ -45,7 +45,7 @@ async def test_pods_are_deleted_gracefully_once_bound(api) -> None:
 @pytest.mark.parametrize("at_first_s", [None, 20])
 @pytest.mark.parametrize("all_of_them", [False, True])
 @scene("with_api")
-async def test_a_node_hears_that_a_pod_has_no_time_left_before_it_is_gone(api, *, at_first_s, all_of_them):
+async def test_watch_sees_a_zero_grace_period_before_the_deleted_event(api, *, at_first_s, all_of_them):
     await api.account()
     made = await api.pods.create(pod(node="n1"))
     begun = []
@@ -62,7 +62,7 @@ async def test_a_node_hears_that_a_pod_has_no_time_left_before_it_is_gone(api, *
 
 
 @scene("with_rest")
-async def test_a_dry_run_tells_only_who_asks(api, http) -> None:
+async def test_dry_run_delete_leaves_the_pod_unchanged(api, http) -> None:
     await api.account()
     made = await api.pods.create(pod(node="n1"))
     path = "/api/v1/namespaces/default/pods/p?dryRun=All&gracePeriodSeconds=0"
@@ -72,7 +72,7 @@ async def test_a_dry_run_tells_only_who_asks(api, http) -> None:
 
 
 @scene("with_api")
-async def test_what_a_finalizer_holds_gets_no_more_time(api) -> None:
+async def test_repeated_delete_keeps_the_zero_grace_period_of_a_finalized_pod(api) -> None:
     await api.account()
     await api.pods.create(pod(node="n1", finalizers=["example.com/hold"]))
     marked = await api.pods.delete("p", namespace="default", grace_period_s=0)
@@ -83,7 +83,7 @@ async def test_what_a_finalizer_holds_gets_no_more_time(api) -> None:
 
 
 @scene(real_time)
-async def test_a_shorter_time_never_ends_in_the_past(*, tmp_path) -> None:
+async def test_shortened_grace_period_never_ends_in_the_past(*, tmp_path) -> None:
     """Where all of it has passed, a second is left: the pod still ends in order."""
     clock = ClockAhead()
     async with running(tmp_path, clock=clock) as api:

@@ -32,7 +32,7 @@ def owners(obj):
 
 
 @scene("with_api")
-async def test_an_autoscaler_has_owners_in_both_versions(api) -> None:
+async def test_hpa_managed_fields_are_tracked_in_both_versions(api) -> None:
     first, second = (
         api.client().resource("autoscaling", version, "horizontalpodautoscalers") for version in ("v1", "v2")
     )
@@ -63,7 +63,7 @@ async def test_an_autoscaler_has_owners_in_both_versions(api) -> None:
     [("statefulsets", "StatefulSet", None), ("daemonsets", "DaemonSet", "deprecated.daemonset.template.generation")],
 )
 @scene("with_api")
-async def test_what_is_there_without_being_asked_for(api, *, plural, kind, owned) -> None:
+async def test_ownership_of_implicitly_written_workload_fields(api, *, plural, kind, owned) -> None:
     """A service name that is written though it is empty has no owner; the count of a template's changes has one."""
     wanted = manifest("apps/v1", kind, selector={"matchLabels": LABELS}, template=TEMPLATE)
     created = await api.client().resource("apps", "v1", plural).create(wanted)
@@ -73,7 +73,7 @@ async def test_what_is_there_without_being_asked_for(api, *, plural, kind, owned
     assert fields.get("f:metadata") == expected
 
 
-def test_null_in_a_configuration_takes_nothing_away() -> None:
+def test_null_in_an_applied_configuration_does_not_remove_structs() -> None:
     schema = Schemas(Catalog.load(ALL)).for_kind("apps", "v1", "Deployment").type
     live = {"spec": {"replicas": 2, "selector": {"matchLabels": LABELS}, "template": TEMPLATE}}
     applied = {"spec": {"replicas": None, "selector": None, "template": {"metadata": None, "spec": None}}}
@@ -81,7 +81,7 @@ def test_null_in_a_configuration_takes_nothing_away() -> None:
 
 
 @scene("with_api")
-async def test_nobody_owns_the_replicas_of_a_workload_that_was_stopped(api) -> None:
+async def test_scaling_to_zero_leaves_replicas_unowned(api) -> None:
     deployments = api.client().resource("apps", "v1", "deployments")
     wanted = manifest("apps/v1", "Deployment", selector={"matchLabels": LABELS}, template=TEMPLATE)
     await deployments.create(wanted)
@@ -95,7 +95,7 @@ async def test_nobody_owns_the_replicas_of_a_workload_that_was_stopped(api) -> N
 
 
 @scene("with_api")
-async def test_nobody_owns_the_replicas_of_a_workload_that_was_stopped_twice(api) -> None:
+async def test_scaling_to_zero_when_already_zero_leaves_replicas_unowned(api) -> None:
     deployments = api.client().resource("apps", "v1", "deployments")
     wanted = manifest("apps/v1", "Deployment", replicas=0, selector={"matchLabels": LABELS}, template=TEMPLATE)
     created = await deployments.create(wanted)
@@ -107,7 +107,7 @@ async def test_nobody_owns_the_replicas_of_a_workload_that_was_stopped_twice(api
 
 
 @scene("with_api")
-async def test_who_sets_a_field_of_no_release_owns_it_though_it_is_dropped(api) -> None:
+async def test_dropped_feature_gated_field_is_still_owned(api) -> None:
     group = {"podGroupName": "g"}
     template = {**TEMPLATE, "spec": {**TEMPLATE["spec"], "schedulingGroup": group}}
     created = (
@@ -134,7 +134,7 @@ async def test_who_sets_a_field_of_no_release_owns_it_though_it_is_dropped(api) 
 
 
 @scene("with_api")
-async def test_who_reports_a_configuration_of_a_node_owns_what_is_dropped(api) -> None:
+async def test_dropped_node_status_config_is_still_owned(api) -> None:
     nodes = api.client().resource("", "v1", "nodes")
     await nodes.create({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a", "labels": LABELS}})
     changed = await nodes.patch("a", {"status": {"config": {"error": "odd"}}}, subresource="status")
@@ -144,7 +144,7 @@ async def test_who_reports_a_configuration_of_a_node_owns_what_is_dropped(api) -
 
 
 @scene("with_api")
-async def test_null_for_a_value_of_another_is_a_conflict(api) -> None:
+async def test_applying_null_to_another_managers_field_conflicts(api) -> None:
     """As charts write it who leave the replicas to an autoscaler."""
     deployments = api.client().resource("apps", "v1", "deployments")
     spec = {"selector": {"matchLabels": LABELS}, "template": TEMPLATE}
@@ -156,7 +156,7 @@ async def test_null_for_a_value_of_another_is_a_conflict(api) -> None:
 
 
 @scene("with_api")
-async def test_nobody_owns_what_a_request_for_a_certificate_says(api) -> None:
+async def test_csr_spec_has_no_field_owner(api) -> None:
     """It never changes: who applies another one takes nothing from anybody, and nothing comes of it."""
     requests = api.client().resource("certificates.k8s.io", "v1", "certificatesigningrequests")
     pem = b"-----BEGIN CERTIFICATE REQUEST-----\n-----END CERTIFICATE REQUEST-----\n"
@@ -172,7 +172,7 @@ async def test_nobody_owns_what_a_request_for_a_certificate_says(api) -> None:
 
 
 @scene("with_api")
-async def test_what_admission_and_the_server_add_belongs_to_nobody(api) -> None:
+async def test_fields_added_by_admission_or_the_server_are_unowned(api) -> None:
     """Or an apply that takes over from its client-side kind would remove it."""
     await api.account()
     made = await api.pods.create(pod())
@@ -201,7 +201,7 @@ async def test_what_admission_and_the_server_add_belongs_to_nobody(api) -> None:
 
 
 @scene("with_api")
-async def test_who_leaves_a_roles_rules_out_owns_none(api):
+async def test_omitted_role_rules_are_unowned(api):
     roles = api.client().resource("rbac.authorization.k8s.io", "v1", "clusterroles")
     kind = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole"}
     absent = await roles.create({**kind, "metadata": {"name": "absent"}})

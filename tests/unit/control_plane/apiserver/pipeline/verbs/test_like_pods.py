@@ -19,7 +19,7 @@ async def fate(http, obj):
 
 
 @scene("with_rest")
-async def test_the_rules_run_for_the_first_only(api, http) -> None:
+async def test_identical_pod_specs_are_validated_only_once(api, http) -> None:
     await api.account()
     like_pods.FAULTLESS.clear()
     with mock.patch.object(validation, "validate_spec", wraps=validation.validate_spec) as rules:
@@ -28,7 +28,7 @@ async def test_the_rules_run_for_the_first_only(api, http) -> None:
 
 
 @scene("with_rest")
-async def test_what_differs_is_judged(api, http) -> None:
+async def test_pods_that_differ_are_validated_again(api, http) -> None:
     await api.account()
     assert await fate(http, pod("first")) == (201, False)
     assert await fate(http, pod("with.dot")) == (201, True)
@@ -38,7 +38,7 @@ async def test_what_differs_is_judged(api, http) -> None:
 
 
 @scene("with_rest")
-async def test_a_name_counts_where_claims_are_named_after_it(api, http) -> None:
+async def test_pod_name_is_revalidated_when_it_has_ephemeral_volumes(api, http) -> None:
     await api.account()
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     volumes = [

@@ -72,7 +72,7 @@ MATCH = "resourceVersionMatch"
     ],
 )
 @scene("with_rest")
-async def test_lists_and_watches_with_senseless_options(_api, http, *, query, code, message) -> None:
+async def test_invalid_list_and_watch_options_are_rejected(_api, http, *, query, code, message) -> None:
     response, status = await http.call("GET", f"{CONFIG_MAPS}?{query}")
     assert (response.status, status["kind"]) == (code, "Status")
     assert message in status["message"]
@@ -80,7 +80,7 @@ async def test_lists_and_watches_with_senseless_options(_api, http, *, query, co
 
 
 @scene("with_rest")
-async def test_negative_limits_and_watch_of_a_name_and_loose_booleans_are_taken_as_upstream_does(_api, http) -> None:
+async def test_negative_limit_named_watch_and_loose_booleans_match_upstream(_api, http) -> None:
     await http.call("POST", CONFIG_MAPS, json=named_map())
     _, listed = await http.call("GET", f"{CONFIG_MAPS}?limit=-1")
     assert [item["metadata"]["name"] for item in listed["items"]] == ["cm"]
@@ -91,7 +91,7 @@ async def test_negative_limits_and_watch_of_a_name_and_loose_booleans_are_taken_
 
 
 @scene("with_rest")
-async def test_a_forged_token_does_not_lead_out_of_its_namespace(_api, http) -> None:
+async def test_forged_continue_token_cannot_escape_its_namespace(_api, http) -> None:
     await http.call("POST", "/api/v1/namespaces", json={"metadata": {"name": "aaa"}})
     await http.call("POST", "/api/v1/namespaces/aaa/configmaps", json=named_map("hidden"))
     _, made = await http.call("POST", CONFIG_MAPS, json=named_map("cm"))

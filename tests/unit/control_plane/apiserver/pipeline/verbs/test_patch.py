@@ -41,7 +41,7 @@ async def _refusal(services, patch, kind) -> tuple[int, str]:
 
 
 @scene("with_api")
-async def test_values_of_a_wrong_type(api) -> None:
+async def test_patch_with_wrongly_typed_values_gets_upstream_errors(api) -> None:
     services = api.client().resource("", "v1", "services")
     spec = {"ports": [{"port": 80}]}
     await services.create({"metadata": {"name": "s", "namespace": "default"}, "spec": spec})
@@ -72,7 +72,7 @@ async def test_patches_of_all_kinds(api) -> None:
 
 
 @scene("with_api")
-async def test_concurrent_patches_all_arrive(api) -> None:
+async def test_concurrent_patches_are_all_applied(api) -> None:
     await api.configmaps.create(config_map())
     await asyncio.gather(
         *(api.configmaps.patch("cm", {"data": {f"k{i}": str(i)}}, namespace="default") for i in range(20))
@@ -81,7 +81,7 @@ async def test_concurrent_patches_all_arrive(api) -> None:
 
 
 @scene("with_api")
-async def test_a_namespace_means_nothing_to_cluster_scope_and_cannot_be_patched(api) -> None:
+async def test_namespace_is_ignored_for_cluster_scope_and_cannot_be_patched(api) -> None:
     classes = api.client().resource("scheduling.k8s.io", "v1", "priorityclasses")
     given = {
         "apiVersion": "scheduling.k8s.io/v1",
@@ -136,7 +136,7 @@ async def test_a_json_patch_that_does_not_apply_says_where(_api, http, *, patch,
     [("deletionTimestamp", "2026-01-02T03:04:05Z"), ("deletionGracePeriodSeconds", 5)],
 )
 @scene("with_api")
-async def test_a_patch_cannot_change_who_an_object_is(api, *, key, value) -> None:
+async def test_patch_cannot_change_immutable_metadata(api, *, key, value) -> None:
     maps = api.configmaps
     await maps.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one", "namespace": "default"}})
     with pytest.raises(ApiError) as refused:
@@ -163,7 +163,7 @@ async def test_a_patch_cannot_give_an_object_another_uid(_api, http) -> None:
 
 
 @scene("with_rest")
-async def test_a_patch_whose_result_cannot_be_read_is_told_with_that_result(_api, http) -> None:
+async def test_undecodable_patch_result_is_quoted_in_the_error(_api, http) -> None:
     await http.call("POST", CONFIG_MAPS, json={"metadata": {"name": "a"}, "data": {"k": "v"}})
     response, status = await http.call("PATCH", f"{CONFIG_MAPS}/a", json={"metadata": {"labels": "x"}}, headers=MERGE)
     assert response.status == 422
@@ -181,7 +181,7 @@ async def test_a_patch_whose_result_cannot_be_read_is_told_with_that_result(_api
 
 
 @scene("with_rest")
-async def test_bad_base64_in_a_patch_is_told_in_the_converters_words(_api, http) -> None:
+async def test_invalid_base64_in_a_patch_gets_the_upstream_converter_error(_api, http) -> None:
     secrets = "/api/v1/namespaces/default/secrets"
     await http.call("POST", secrets, json={"metadata": {"name": "a"}})
     headers = {"Content-Type": "application/strategic-merge-patch+json"}

@@ -12,7 +12,7 @@ from tests.unit.control_plane.apiserver.api_cases import config_map, names, refu
 
 
 @scene("with_api")
-async def test_pages_hold_still_while_the_world_changes(api) -> None:
+async def test_paginated_list_is_consistent_despite_concurrent_writes(api) -> None:
     for number in range(7):
         await api.configmaps.create(config_map(f"cm-{number}"))
     first = await api.configmaps.list(namespace="default", limit=3)
@@ -27,7 +27,7 @@ async def test_pages_hold_still_while_the_world_changes(api) -> None:
 
 
 @scene("with_api")
-async def test_a_page_after_compaction_is_expired_with_a_way_on(api) -> None:
+async def test_compacted_continue_token_expires_with_a_replacement_token(api) -> None:
     for number in range(4):
         await api.configmaps.create(config_map(f"cm-{number}"))
     first = await api.configmaps.list(namespace="default", limit=2)
@@ -42,7 +42,7 @@ async def test_a_page_after_compaction_is_expired_with_a_way_on(api) -> None:
 
 
 @scene("with_api")
-async def test_a_state_that_was_compacted_is_expired_though_nothing_changed_in_it(api) -> None:
+async def test_compacted_resource_version_expires_even_without_changes(api) -> None:
     for number in range(4):
         await api.configmaps.create(config_map(f"cm-{number}"))
     first = await api.configmaps.list(namespace="default", limit=2)
@@ -86,7 +86,7 @@ async def test_resource_version_matches(api) -> None:
 
 
 @scene("with_api")
-async def test_a_version_of_the_future_is_refused_after_a_while(api, *, monkeypatch):
+async def test_future_resource_version_times_out_with_504(api, *, monkeypatch):
     from argosy.control_plane.apiserver.pipeline.verbs import reads
 
     monkeypatch.setattr(reads, "FUTURE_WAIT_S", 0.05)
@@ -122,7 +122,7 @@ async def test_two_servers_on_one_store_see_each_others_writes_at_once(api, *, t
 
 
 @scene("with_api")
-async def test_a_read_waits_for_keys_that_are_nobodys(api) -> None:
+async def test_consistent_read_completes_after_a_write_to_a_foreign_etcd_key(api) -> None:
     """The store's revision may be a foreign key's: a read asks for progress, else it would wait for ever."""
     request = pb_txn(b"elsewhere")
     await api.server.parts.store.client.txn(request)
@@ -139,7 +139,7 @@ def pb_txn(key):
 
 
 @scene("with_api")
-async def test_who_waits_for_the_future_does_not_disturb_the_watch(api, *, monkeypatch):
+async def test_waiting_for_a_future_version_does_not_restart_the_etcd_watch(api, *, monkeypatch):
     from argosy.control_plane.apiserver.pipeline.verbs import reads
     from argosy.control_plane.apiserver.state.cache import feeder
 

@@ -19,6 +19,6 @@ UNKNOWN_FIELD = '"spec.x" is not a known field selector: only "metadata.name", "
     ],
 )
 @scene("with_rest")
-async def test_a_kind_is_not_selected_by_fields_that_it_does_not_offer(_api, http, *, path, message) -> None:
+async def test_unsupported_field_selector_is_rejected(_api, http, *, path, message) -> None:
     response, status = await http.call("GET", f"{path}?fieldSelector=spec.x%3Dy")
     assert (response.status, status["message"]) == (400, message)

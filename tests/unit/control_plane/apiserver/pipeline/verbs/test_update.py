@@ -17,7 +17,7 @@ BUDGET = {"metadata": {"name": "A_b"}, "spec": {"minAvailable": 1, "selector": {
 
 
 @scene("with_rest")
-async def test_some_kinds_are_only_changed_by_who_says_which_state(_api, http) -> None:
+async def test_pdb_update_requires_a_resource_version(_api, http) -> None:
     response, budget = await http.call("POST", BUDGETS, json=BUDGET)
     assert response.status == 201  # any path segment is a name
     status = {"disruptionsAllowed": 1, "currentHealthy": 1, "desiredHealthy": 1, "expectedPods": 1}
@@ -45,7 +45,7 @@ async def test_some_kinds_are_only_changed_by_who_says_which_state(_api, http) -
     ],
 )
 @scene("with_rest")
-async def test_a_status_that_is_taken_away_is_an_empty_one(_api, http, *, group, plural, spec, status) -> None:
+async def test_status_patched_to_null_becomes_the_empty_status(_api, http, *, group, plural, spec, status) -> None:
     path = f"/{f'apis/{group}' if group else 'api/v1'}/namespaces/default/{plural}"
     response, _ = await http.call("POST", path, json={"metadata": {"name": "a"}, "spec": spec})
     assert response.status == 201
@@ -54,14 +54,14 @@ async def test_a_status_that_is_taken_away_is_an_empty_one(_api, http, *, group,
 
 
 @scene("with_rest")
-async def test_a_node_has_a_spec(_api, http) -> None:
+async def test_node_updated_without_a_spec_gets_an_empty_one(_api, http) -> None:
     await http.call("POST", "/api/v1/nodes", json={"metadata": {"name": "a"}, "spec": {"unschedulable": True}})
     response, changed = await http.call("PUT", "/api/v1/nodes/a", json={"metadata": {"name": "a"}})
     assert (response.status, changed["spec"]) == (200, {})
 
 
 @scene("with_api")
-async def test_stale_updates_conflict_and_blind_ones_do_not(api) -> None:
+async def test_stale_updates_conflict_and_unconditional_ones_do_not(api) -> None:
     first = await api.configmaps.create(config_map(a="1"))
     second = await api.configmaps.update({**first, "data": {"a": "2"}})
     error = await refused(api.configmaps.update({**first, "data": {"a": "3"}}), 409)
@@ -84,7 +84,7 @@ async def test_a_write_that_changes_nothing_keeps_the_resource_version(api) -> N
 
 
 @scene("with_api")
-async def test_only_the_old_form_of_an_event_may_be_told_anew(api) -> None:
+async def test_events_are_mutable_only_through_the_core_api(api) -> None:
     core = api.client().resource("", "v1", "events")
     newer = api.client().resource("events.k8s.io", "v1", "events")
     made = await newer.create(
@@ -142,7 +142,7 @@ async def test_an_update_repeats_warnings_where_upstream_does(api, http):
 
 
 @scene("with_rest")
-async def test_an_update_says_whose_object_it_is(_api, http) -> None:
+async def test_update_body_must_match_the_name_and_namespace_in_the_url(_api, http) -> None:
     await http.call("POST", CONFIG_MAPS, json=named_map())
     response, status = await http.call("PUT", f"{CONFIG_MAPS}/cm", json={"data": {}})
     assert (response.status, status["message"]) == (
@@ -180,7 +180,7 @@ async def test_an_update_says_whose_object_it_is(_api, http) -> None:
     ],
 )
 @scene("with_rest")
-async def test_some_kinds_are_updated_at_a_version_only(_api, http, *, path, resource, obj) -> None:
+async def test_some_kinds_reject_unconditional_updates(_api, http, *, path, resource, obj) -> None:
     obj["metadata"] = {"name": "x"}
     _, made = await http.call("POST", path, json=obj)
     response, status = await http.call("PUT", f"{path}/x", json=obj)
@@ -195,7 +195,7 @@ async def test_some_kinds_are_updated_at_a_version_only(_api, http, *, path, res
 
 
 @scene("with_api")
-async def test_what_was_stored_before_a_rule_can_be_changed_but_not_made_worse(api) -> None:
+async def test_stored_invalid_object_can_be_updated_but_not_made_worse(api) -> None:
     await api.account()
     made = await api.pods.create(pod(finalizers=["a/b"]), namespace="default")
     version = int(made["metadata"].pop("resourceVersion"))
@@ -208,7 +208,7 @@ async def test_what_was_stored_before_a_rule_can_be_changed_but_not_made_worse(a
 
 
 @scene("with_api")
-async def test_a_controller_revision_holds_an_object(api) -> None:
+async def test_controller_revision_data_must_be_a_json_object(api) -> None:
     revisions = api.client().resource("apps", "v1", "controllerrevisions")
     revision = {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": {"name": "r"}, "revision": 1}
     error = await refused(revisions.create({**revision, "data": [1]}, namespace="default"), 422)

@@ -115,7 +115,7 @@ def test_the_table_has_every_kind_with_a_status() -> None:
 
 
 @scene("with_api")
-async def test_a_status_is_written_with_no_more_metadata_than_upstream_lets_by(api) -> None:
+async def test_status_update_changes_only_the_metadata_that_upstream_allows(api) -> None:
     await api.account()
     found = {}
     for kind in ALL:
@@ -131,7 +131,7 @@ async def test_a_status_is_written_with_no_more_metadata_than_upstream_lets_by(a
 
 
 @scene("with_api")
-async def test_a_custom_resource_keeps_all_but_its_status(api) -> None:
+async def test_custom_resource_status_update_changes_only_the_status(api) -> None:
     await established(api, definition())
     tabs = api.client().resource("stable.example.com", "v1", "crontabs")
     assert await written(tabs, cron_tab(), {"phase": "told"}) == NOTHING
@@ -154,7 +154,7 @@ def has(found, given):
 
 
 @scene("with_rest")
-async def test_a_status_update_changes_metadata_but_what_the_kind_keeps(_api, http) -> None:
+async def test_deployment_status_update_changes_annotations_but_not_labels(_api, http) -> None:
     path = f"{APPS}/deployments/d"
     await http.call("POST", f"{APPS}/deployments", json=labelled_deployment())
     patch = '{"metadata":{"annotations":{"seen":"1"},"labels":{"of":"e"}},'
@@ -175,7 +175,7 @@ async def test_a_status_update_changes_metadata_but_what_the_kind_keeps(_api, ht
 
 
 @scene("with_rest")
-async def test_a_pods_status_keeps_its_class_and_what_was_observed(api, http) -> None:
+async def test_pod_status_update_preserves_qos_class_and_observed_generation(api, http) -> None:
     await api.account()
     pod = {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i:1"}]}}
     _, made = await http.call("POST", f"{CORE}/pods", json=pod)
@@ -190,7 +190,7 @@ async def test_a_pods_status_keeps_its_class_and_what_was_observed(api, http) ->
 
 
 @scene("with_rest")
-async def test_a_node_has_no_configuration_from_the_api(_api, http) -> None:
+async def test_node_status_config_is_dropped(_api, http) -> None:
     node = {"metadata": {"name": "a"}, "status": {"config": {"error": "x"}}}
     _, made = await http.call("POST", "/api/v1/nodes", json=node)
     _, changed = await http.call("PATCH", "/api/v1/nodes/a/status", json={"status": node["status"]}, headers=MERGE)
@@ -199,7 +199,7 @@ async def test_a_node_has_no_configuration_from_the_api(_api, http) -> None:
 
 
 @scene("with_api")
-async def test_metadata_that_is_applied_with_a_status_is_owned_where_it_is_written(api) -> None:
+async def test_metadata_applied_via_status_is_owned_only_where_it_is_persisted(api) -> None:
     """A cloud's controller takes its finalizer back by leaving it out."""
 
     async def applied(objects, obj, **metadata):
@@ -222,7 +222,7 @@ async def test_metadata_that_is_applied_with_a_status_is_owned_where_it_is_writt
 
 
 @scene("with_api")
-async def test_a_pods_status_leaves_its_spec_uncopied_and_the_old_state_unchanged(api) -> None:
+async def test_pod_status_update_shares_the_spec_and_does_not_mutate_the_cache(api) -> None:
     cache = api.server.parts.resources.require("", "pods").cache
     await api.account()
     await api.pods.create({"metadata": {"name": "p"}, "spec": POD}, namespace="default")
@@ -243,7 +243,7 @@ async def test_a_pods_status_leaves_its_spec_uncopied_and_the_old_state_unchange
 
 
 @scene("with_api")
-async def test_a_patch_of_status_that_names_the_spec_must_fit_it(api) -> None:
+async def test_status_patch_with_an_undecodable_spec_is_rejected(api) -> None:
     await api.account()
     await api.pods.create({"metadata": {"name": "p"}, "spec": POD}, namespace="default")
     patch = api.pods.patch("p", {"spec": {"containers": 1}}, namespace="default", subresource="status")

@@ -21,7 +21,7 @@ def large(number, size=4000):
 
 
 @scene("with_api")
-async def test_events_of_a_watch_arrive_as_deleted_with_the_revision_of_the_delete(api) -> None:
+async def test_deleted_event_carries_the_resource_version_of_the_delete(api) -> None:
     made = await api.configmaps.create(config_map())
     version = made["metadata"]["resourceVersion"]
     watch = api.configmaps.watch(namespace="default", resource_version=version)
@@ -33,7 +33,7 @@ async def test_events_of_a_watch_arrive_as_deleted_with_the_revision_of_the_dele
 
 
 @scene("with_api")
-async def test_the_state_that_a_watch_begins_with_comes_in_messages_of_some_size(api, *, monkeypatch) -> None:
+async def test_initial_events_are_sent_in_size_bounded_batches(api, *, monkeypatch) -> None:
     monkeypatch.setattr(watching, "BATCH_BYTES", 10_000)
     for number in range(10):
         await api.configmaps.create(large(number))
@@ -48,7 +48,7 @@ async def test_the_state_that_a_watch_begins_with_comes_in_messages_of_some_size
 
 
 @scene("with_api")
-async def test_selectors_turn_changes_into_coming_and_going(api) -> None:
+async def test_entering_and_leaving_a_selector_yield_added_and_deleted_events(api) -> None:
     watch = api.configmaps.watch(namespace="default", labels="app=x")
     reading = asyncio.create_task(take(watch, 3))
     await asyncio.sleep(0)
@@ -68,7 +68,7 @@ async def test_selectors_turn_changes_into_coming_and_going(api) -> None:
 
 
 @scene("with_api")
-async def test_watch_of_a_nodes_pods_sees_them_come_by_binding(api) -> None:
+async def test_node_name_watch_gets_an_added_event_when_a_pod_is_bound(api) -> None:
     before = (await api.account())["metadata"]["resourceVersion"]
     watch = api.pods.watch(fields="spec.nodeName=n1", resource_version=before)
     for name in ("p1", "p2"):
@@ -129,7 +129,7 @@ async def test_initial_events_end_with_a_marked_bookmark(api) -> None:
 
 
 @scene("with_api")
-async def test_bookmarks_tell_the_progress_of_a_quiet_watch(api, *, monkeypatch):
+async def test_idle_watch_gets_bookmarks(api, *, monkeypatch):
     from argosy.control_plane.apiserver.pipeline.verbs import watching
 
     monkeypatch.setattr(watching, "BOOKMARK_EVERY_S", 0.05)
@@ -145,7 +145,7 @@ async def test_bookmarks_tell_the_progress_of_a_quiet_watch(api, *, monkeypatch)
 
 
 @scene("with_api")
-async def test_many_watches_that_begin_with_all_objects_let_others_have_their_turn(api, *, monkeypatch) -> None:
+async def test_initial_events_of_many_watches_do_not_starve_others(api, *, monkeypatch) -> None:
     monkeypatch.setattr(watching, "BATCH_ITEMS", 2)
     monkeypatch.setattr(watching, "FEW_ITEMS", 2)
     for number in range(10):

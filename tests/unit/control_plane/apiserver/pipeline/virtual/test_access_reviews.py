@@ -21,7 +21,7 @@ def _requirement(key="spec.nodeName", operator="In", values=("n1",)):
 
 
 @scene("with_api")
-async def test_a_narrowed_list_is_judged_as_such(api) -> None:
+async def test_access_review_takes_field_selectors_into_account(api) -> None:
     assert (await _status(api, fieldSelector={"rawSelector": "spec.nodeName=n1"})) == {"allowed": True}
     assert (await _status(api, fieldSelector={"requirements": [_requirement()]})) == {"allowed": True}
     for other in ({"rawSelector": "spec.nodeName=n2"}, {"requirements": [_requirement(operator="NotIn")]}):
@@ -30,7 +30,7 @@ async def test_a_narrowed_list_is_judged_as_such(api) -> None:
 
 
 @scene("with_api")
-async def test_what_cannot_be_read_is_ignored_and_said(api) -> None:
+async def test_unparsable_selector_is_ignored_and_reported_as_evaluation_error(api) -> None:
     """As kube-apiserver says it."""
     unknown = _requirement("a", "Foo")
     cases = [
@@ -47,7 +47,7 @@ async def test_what_cannot_be_read_is_ignored_and_said(api) -> None:
 
 
 @scene("with_api")
-async def test_what_makes_no_selector_is_refused(api) -> None:
+async def test_invalid_selector_attributes_are_rejected(api) -> None:
     for name in ("fieldSelector", "labelSelector"):
         path = f"{PATH}.{name}"
         cases = [
@@ -71,7 +71,7 @@ async def test_what_makes_no_selector_is_refused(api) -> None:
 
 
 @scene("with_rest")
-async def test_a_review_asks_one_question_and_says_nothing_else(api, http) -> None:
+async def test_invalid_access_review_specs_are_rejected_like_upstream(api, http) -> None:
     """As kube-apiserver refuses them, in its order."""
     pods, path = {"verb": "get", "resource": "pods"}, {"verb": "get", "path": "/x"}
     one = "spec.resourceAttributes: exactly one of nonResourceAttributes or resourceAttributes must be specified"

@@ -18,7 +18,7 @@ async def _lead(api, name: str, renewed_s: float) -> None:
 
 
 @scene("with_rest")
-async def test_components_say_how_they_are(api, http) -> None:
+async def test_component_statuses_report_the_health_of_each_component(api, http) -> None:
     await _lead(api, "kube-scheduler", api.host.clock.now())
     await _lead(api, "kube-controller-manager", api.host.clock.now() - 100)
     response, found = await http.call("GET", PATH)
@@ -42,7 +42,7 @@ async def test_components_say_how_they_are(api, http) -> None:
 
 
 @scene("with_rest")
-async def test_one_component_is_asked_for(api, http) -> None:
+async def test_component_status_supports_get_and_selectors_and_is_read_only(api, http) -> None:
     _, found = await http.call("GET", f"{PATH}/scheduler")
     assert found == {
         "kind": "ComponentStatus",

@@ -7,7 +7,7 @@ from tests.unit.control_plane.apiserver.api_cases import joining_token
 
 
 @scene("with_api")
-async def test_token_reviews_tell_good_from_bad(api) -> None:
+async def test_token_review_authenticates_only_valid_tokens(api) -> None:
     await api.account()
     accounts = api.client().resource("", "v1", "serviceaccounts")
     request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {"audiences": ["vault"]}}
@@ -18,7 +18,7 @@ async def test_token_reviews_tell_good_from_bad(api) -> None:
     assert (await _reviewed(api, "a.b.c", []))["authenticated"] is False
 
 
-def test_tokens_without_an_audience_are_for_the_api_alone(with_api, tmp_path) -> None:
+def test_tokens_without_an_audience_are_valid_only_for_the_api_server(with_api, tmp_path) -> None:
     file = tmp_path / "tokens"
     file.write_text("open.se.same,ali,7\nplain,jane,8\n")
     names = {"abcdef.0123456789abcdef": "system:bootstrap:abcdef", "open.se.same": "ali", "plain": "jane"}

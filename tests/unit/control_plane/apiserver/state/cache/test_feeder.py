@@ -25,7 +25,7 @@ WATCH = "/etcdserverpb.Watch/Watch"
 
 
 @scene(virtual_time)
-async def test_a_revision_in_fragments_is_reached_with_its_last() -> None:
+async def test_fragmented_revision_is_reached_only_with_its_last_fragment() -> None:
     """A reader that waits for a transaction sees all of it, also when a message holds only some of its events."""
     world = World()
     await world.serve()
@@ -44,9 +44,7 @@ async def test_a_revision_in_fragments_is_reached_with_its_last() -> None:
 
 
 @scene(virtual_time)
-async def test_changes_that_are_too_many_while_a_cache_is_filled_are_not_lost(
-    *, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_buffer_overflow_while_filling_a_cache_loses_no_changes(*, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(feeders, "MAX_BUFFERED_CHANGES", 3)
     world = World()
     await world.serve()
@@ -66,7 +64,7 @@ async def test_changes_that_are_too_many_while_a_cache_is_filled_are_not_lost(
 
 
 @scene(virtual_time)
-async def test_own_writes_are_held_only_until_they_come_back(*, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_own_writes_are_retained_only_until_the_watch_delivers_them(*, monkeypatch: pytest.MonkeyPatch) -> None:
     """Most come back before the write is answered. Held for ever, large ones would fill the memory."""
     monkeypatch.setattr(feeders, "OWN_BYTES", 10_000)
     world = World()
@@ -85,7 +83,7 @@ async def test_own_writes_are_held_only_until_they_come_back(*, monkeypatch: pyt
 
 
 @scene(virtual_time)
-async def test_a_watch_whose_link_is_cut_is_made_anew_though_nobody_reads() -> None:
+async def test_partitioned_etcd_watch_is_reopened_even_without_readers() -> None:
     world = World()
     await world.serve()
     world.put("a")
@@ -98,7 +96,7 @@ async def test_a_watch_whose_link_is_cut_is_made_anew_though_nobody_reads() -> N
 
 
 @scene(virtual_time)
-async def test_a_quiet_watch_that_answers_is_kept() -> None:
+async def test_idle_but_responsive_etcd_watch_is_not_reopened() -> None:
     world = World()
     began: list[str] = []
     methods = world.local.methods()

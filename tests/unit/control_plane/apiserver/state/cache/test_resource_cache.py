@@ -47,7 +47,7 @@ def test_lists_are_in_order_after_any_changes() -> None:
             assert list(cache.view(labels).walk(space)) == chosen
 
 
-def test_a_selector_that_was_forgotten_chooses_as_before() -> None:
+def test_evicted_selector_view_is_rebuilt_correctly() -> None:
     cache = ResourceCache("/registry/things/")
     cache.reset([entry("a/1", 1, "red"), entry("a/2", 1, "green")], 1)
     red = selectors.parse("colour=red")

@@ -34,7 +34,7 @@ async def test_a_watcher_that_falls_behind_is_cut_off_and_the_others_are_not(api
 
 
 @scene("with_api")
-async def test_large_changes_are_remembered_by_their_bytes(api, *, monkeypatch):
+async def test_history_and_watcher_buffers_are_bounded_in_bytes(api, *, monkeypatch):
     from argosy.control_plane.apiserver.state.cache import watcher
 
     monkeypatch.setattr(history, "MAX_TOTAL_BYTES", 50_000)
@@ -55,7 +55,7 @@ async def test_large_changes_are_remembered_by_their_bytes(api, *, monkeypatch):
     assert caught.value.code == 410
 
 
-def test_waiting_for_the_same_moment_again_takes_no_new_timer() -> None:
+def test_waiting_for_the_same_deadline_reuses_the_timer() -> None:
     async def body():
         loop, watcher = asyncio.get_running_loop(), Watcher(None)
         with mock.patch.object(loop, "time", lambda: 0.0), mock.patch.object(loop, "call_later") as later:

@@ -24,7 +24,7 @@ async def put(client: EtcdClient) -> None:
 
 
 @scene(virtual_time)
-async def test_a_store_that_old_versions_filled_takes_writes_again() -> None:
+async def test_compaction_recovers_an_etcd_filled_by_old_revisions() -> None:
     cluster = Cluster(1, quota_bytes=QUOTA)
     for name in NAMES:
         cluster.boot(name)

@@ -75,7 +75,7 @@ def transformer(path: Path, text: str) -> Transformer:
 
 @pytest.mark.parametrize("kind", ["aesgcm", "aescbc"])
 @scene(real_time)
-async def test_nothing_plain_is_in_the_store(*, tmp_path: Path, kind: str) -> None:
+async def test_secrets_are_not_stored_in_plaintext(*, tmp_path: Path, kind: str) -> None:
     path = tmp_path / "config.yaml"
     path.write_text(config((["secrets"], [{kind: keys("one")}, {"identity": {}}])))
     async with running(tmp_path, encryption_provider_config=str(path)) as api:
@@ -98,7 +98,7 @@ async def test_nothing_plain_is_in_the_store(*, tmp_path: Path, kind: str) -> No
 
 
 @scene(real_time)
-async def test_what_a_service_takes_is_sealed_like_everything(*, tmp_path: Path) -> None:
+async def test_service_ip_and_node_port_allocations_are_encrypted(*, tmp_path: Path) -> None:
     path = tmp_path / "config.yaml"
     path.write_text(config((["*.*"], [{"aesgcm": keys("one")}])))
     async with running(tmp_path, encryption_provider_config=str(path)) as api:
@@ -148,13 +148,13 @@ async def test_keys_are_rotated_while_the_server_runs(*, tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize("text", ["", "\n"])
-def test_an_empty_file_is_refused_and_not_taken_as_sealing_nothing(tmp_path: Path, text: str) -> None:
+def test_empty_encryption_config_is_rejected(tmp_path: Path, text: str) -> None:
     with pytest.raises(ValueError, match="empty"):
         transformer(tmp_path / "config.yaml", text)
 
 
 @scene(real_time)
-async def test_metrics_tell_whether_a_changed_file_was_taken_and_which_one_holds(*, tmp_path: Path) -> None:
+async def test_metrics_report_config_reloads_and_the_active_config(*, tmp_path: Path) -> None:
     path, name = tmp_path / "config.yaml", "apiserver_encryption_config_controller_"
     first, second = (config((["secrets"], [{"aesgcm": keys(key)}])) for key in ("one", "two"))
 
@@ -184,7 +184,7 @@ async def test_metrics_tell_whether_a_changed_file_was_taken_and_which_one_holds
 
 
 @scene(real_time)
-async def test_what_no_key_opens_is_told_and_opens_again_with_its_key(*, tmp_path: Path) -> None:
+async def test_undecryptable_object_is_reported_and_readable_once_its_key_returns(*, tmp_path: Path) -> None:
     path = tmp_path / "config.yaml"
     path.write_text(config((["secrets"], [{"aesgcm": keys("one")}])))
     async with running(
@@ -225,7 +225,7 @@ async def test_what_no_key_opens_is_told_and_opens_again_with_its_key(*, tmp_pat
                     await asyncio.sleep(0.1)
 
 
-def test_values_belong_to_their_key_and_unseal_to_themselves(tmp_path: Path) -> None:
+def test_ciphertext_round_trips_and_is_bound_to_its_etcd_key(tmp_path: Path) -> None:
     one = transformer(tmp_path / "a", config((["secrets"], [{"aesgcm": keys("one")}, {"identity": {}}])))
     sealed = one.seal(SECRET_KEY, VALUE)
     assert one.open(SECRET_KEY, sealed) == VALUE
@@ -243,7 +243,7 @@ def test_values_belong_to_their_key_and_unseal_to_themselves(tmp_path: Path) -> 
         off.open(SECRET_KEY, sealed)
 
 
-def test_which_resources_are_sealed(tmp_path: Path) -> None:
+def test_resource_patterns_select_what_is_encrypted(tmp_path: Path) -> None:
     def sealed(*resources: str) -> set[str]:
         made = transformer(tmp_path / "x", config((list(resources), [{"aesgcm": keys("one")}])))
         places = {
@@ -316,7 +316,7 @@ def test_a_field_that_is_given_twice_is_refused() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "[", "a: b", "kind: EncryptionConfiguration", "- 1"])
-def test_what_is_no_configuration_is_refused(text: str) -> None:
+def test_malformed_encryption_config_is_rejected(text: str) -> None:
     with pytest.raises(ValueError):
         configuration.parse(text)
 
@@ -351,7 +351,7 @@ async def opened(provider: Kms, sealed: bytes) -> bytes:
 
 
 @scene(with_vault)
-async def test_one_seed_is_sealed_once_and_other_servers_open_it(vault: Vault) -> None:
+async def test_kms_seed_is_encrypted_once_and_other_servers_decrypt_it(vault: Vault) -> None:
     first, second = vault.provider(), vault.provider()
     with pytest.raises(Unsealable):
         first.seal(SECRET_KEY, VALUE)
@@ -371,7 +371,7 @@ async def test_one_seed_is_sealed_once_and_other_servers_open_it(vault: Vault) -
 
 
 @scene(with_vault)
-async def test_a_new_key_makes_a_new_seed_and_old_values_still_open(vault: Vault) -> None:
+async def test_kms_key_rotation_makes_a_new_seed_and_old_values_still_decrypt(vault: Vault) -> None:
     provider = vault.provider()
     await provider.refresh()
     old, old_id = provider.seal(SECRET_KEY, VALUE), vault.plugin.key_id
@@ -390,7 +390,7 @@ async def test_a_new_key_makes_a_new_seed_and_old_values_still_open(vault: Vault
 
 
 @scene(with_vault)
-async def test_a_vault_that_is_away_or_unwell(vault: Vault) -> None:
+async def test_unreachable_or_unhealthy_kms_plugin_is_reported(vault: Vault) -> None:
     provider = vault.provider()
     await provider.refresh()
     sealed = provider.seal(SECRET_KEY, VALUE)
@@ -419,7 +419,7 @@ async def test_a_vault_that_is_away_or_unwell(vault: Vault) -> None:
 
 
 @scene(real_time)
-async def test_secrets_through_a_vault_on_a_unix_socket(*, tmp_path: Path) -> None:
+async def test_secrets_are_encrypted_through_a_kms_plugin_on_a_unix_socket(*, tmp_path: Path) -> None:
     """The plug-in and its channel are real gRPC here."""
     from argosy.wire.grpc_network import GrpcNetwork
 

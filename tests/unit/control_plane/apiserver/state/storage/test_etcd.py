@@ -37,7 +37,7 @@ class Two:
 
 
 @scene(real_time)
-async def test_calls_and_watch_go_on_at_the_other_endpoint(*, monkeypatch):
+async def test_calls_and_watch_fail_over_to_the_other_endpoint(*, monkeypatch):
     monkeypatch.setattr(etcd_client, "ATTEMPT_TIMEOUT_S", 0.1)
     two = Two()
     await two.serve()
@@ -56,7 +56,7 @@ async def test_calls_and_watch_go_on_at_the_other_endpoint(*, monkeypatch):
 
 
 @scene(real_time)
-async def test_a_read_that_nobody_waits_for_any_more_fails_in_silence(*, monkeypatch):
+async def test_failure_of_an_abandoned_shared_read_is_not_reported(*, monkeypatch):
     """Callers that share a read of the revision may all be gone when it fails: nothing is left to be reported."""
     monkeypatch.setattr(etcd_client, "GIVE_UP_S", 0.05)
     reported = []
@@ -74,7 +74,7 @@ async def test_a_read_that_nobody_waits_for_any_more_fails_in_silence(*, monkeyp
 
 
 @scene(real_time)
-async def test_a_write_whose_answer_was_lost_is_not_taken_for_a_conflict(*, monkeypatch):
+async def test_write_with_a_lost_response_is_not_reported_as_a_conflict(*, monkeypatch):
     monkeypatch.setattr(etcd_client, "ATTEMPT_TIMEOUT_S", 0.1)
     two = Two()
     local = two.local.methods()
@@ -106,7 +106,7 @@ async def test_a_write_whose_answer_was_lost_is_not_taken_for_a_conflict(*, monk
 
 
 @scene(real_time)
-async def test_a_creation_that_comes_late_has_no_effect(*, monkeypatch):
+async def test_delayed_duplicate_create_has_no_effect(*, monkeypatch):
     """A member may hold what it cannot pass on, and do so when the object was made by another and is gone again."""
     monkeypatch.setattr(etcd_client, "ATTEMPT_TIMEOUT_S", 0.1)
     two = Two()

@@ -89,7 +89,7 @@ async def until(client: EtcdClient, *addresses: str) -> None:
 
 
 @scene(virtual_time)
-async def test_calls_go_on_while_all_first_members_are_exchanged() -> None:
+async def test_calls_continue_while_all_initial_etcd_members_are_replaced() -> None:
     cluster = Changing(7)
     operator = Operator(cluster, "operator")
     client = EtcdClient(cluster.network.host("api"), ["m1:2379"])
@@ -108,7 +108,7 @@ async def test_calls_go_on_while_all_first_members_are_exchanged() -> None:
 
 
 @scene(virtual_time)
-async def test_new_members_are_learned_by_and_by_and_at_once_when_one_fails() -> None:
+async def test_new_members_are_discovered_periodically_and_on_failure() -> None:
     stores = Stores()
     stores.lists("http://s1:1")
     await stores.serve("s1", "s2", "s3")
@@ -127,7 +127,7 @@ async def test_new_members_are_learned_by_and_by_and_at_once_when_one_fails() ->
 
 
 @scene(virtual_time)
-async def test_what_is_listed_is_used_only_where_it_leads_to_the_same_store() -> None:
+async def test_advertised_endpoint_is_used_only_if_it_is_the_same_etcd_cluster() -> None:
     """Members say `localhost` where nobody told them better, and there may be another etcd, with the same id."""
     stores = Stores()
     other = LocalStore(stores.host, "other")
@@ -169,7 +169,7 @@ async def test_a_member_whose_certificate_has_another_name_is_not_used() -> None
 
 
 @scene(virtual_time)
-async def test_a_partial_list_takes_nothing_away_that_works() -> None:
+async def test_partial_member_list_removes_no_working_endpoint() -> None:
     stores = Stores()
     await stores.serve("s1", "s2", "balancer")
     client = stores.client("s1:1", "s2:1", "balancer:1")
@@ -189,7 +189,7 @@ async def test_a_partial_list_takes_nothing_away_that_works() -> None:
 
 
 @scene(virtual_time)
-async def test_a_member_that_is_down_stays_an_endpoint_and_one_that_starts_or_learns_is_none() -> None:
+async def test_down_members_stay_endpoints_but_unstarted_and_learners_do_not() -> None:
     stores = Stores()
     await stores.serve("s1", "s3", "s4")
     stores.lists("http://s1:1", "http://s2:1")
@@ -202,7 +202,7 @@ async def test_a_member_that_is_down_stays_an_endpoint_and_one_that_starts_or_le
 
 
 @scene(virtual_time)
-async def test_an_unchanged_store_is_asked_twice_a_minute_and_nothing_else() -> None:
+async def test_stable_etcd_gets_only_two_member_list_calls_a_minute() -> None:
     stores = Stores()
     await stores.serve("s1")
     stores.lists("http://s1:1")
@@ -214,7 +214,7 @@ async def test_an_unchanged_store_is_asked_twice_a_minute_and_nothing_else() -> 
 
 
 @scene(virtual_time)
-async def test_a_store_that_fails_is_asked_once_a_second() -> None:
+async def test_failing_etcd_gets_one_member_list_call_a_second() -> None:
     stores = Stores()
     asked = []
 
@@ -232,7 +232,7 @@ async def test_a_store_that_fails_is_asked_once_a_second() -> None:
 
 
 @scene(virtual_time)
-async def test_the_next_start_finds_the_store_though_all_first_members_are_gone(*, tmp_path) -> None:
+async def test_restart_uses_saved_endpoints_when_initial_members_are_gone(*, tmp_path) -> None:
     stores, file = Stores(), EndpointsFile(str(tmp_path / "members.json"))
     await stores.serve("s1", "s2")
     stores.lists("http://s1:1", "http://s2:1")
@@ -249,7 +249,7 @@ async def test_the_next_start_finds_the_store_though_all_first_members_are_gone(
 
 
 @pytest.mark.parametrize("content", ["", "[]", "{}", '{"flags": ["a:1"], "members": 1, "cluster_id": 1}'])
-def test_a_damaged_file_is_as_none(content: str, tmp_path) -> None:
+def test_corrupt_endpoints_file_is_ignored(content: str, tmp_path) -> None:
     path = tmp_path / "members.json"
     path.write_text(content)
     file = EndpointsFile(str(path))
@@ -262,7 +262,7 @@ def test_a_damaged_file_is_as_none(content: str, tmp_path) -> None:
 
 
 @scene(virtual_time)
-async def test_nobody_waits_for_a_member_that_was_removed() -> None:
+async def test_requests_do_not_wait_for_a_removed_member() -> None:
     """Neither writes nor consistent reads, though it lived on for a heartbeat, and the watch was there."""
     cluster = Changing(3, heartbeat_interval_s=0.5)
     operator = Operator(cluster, "operator")

@@ -23,7 +23,7 @@ def small_messages(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.parametrize(("as_etcd", "reads"), [(False, 50), (True, 80)])
 @scene(virtual_time)
-async def test_large_neighbours_are_read_in_pages_that_fit_a_message(
+async def test_large_objects_are_read_in_pages_that_fit_a_message(
     *, small_messages: None, as_etcd: bool, reads: int
 ) -> None:
     world = World()
@@ -40,7 +40,7 @@ async def test_large_neighbours_are_read_in_pages_that_fit_a_message(
 
 
 @scene(virtual_time)
-async def test_small_objects_cost_one_read_for_five_hundred() -> None:
+async def test_five_hundred_small_objects_take_one_read() -> None:
     world = World()
     await world.serve()
     for number in range(500):
@@ -51,7 +51,7 @@ async def test_small_objects_cost_one_read_for_five_hundred() -> None:
 
 
 @scene(virtual_time)
-async def test_a_page_that_does_not_come_in_time_is_asked_for_in_smaller_ones() -> None:
+async def test_timed_out_page_is_retried_with_a_smaller_limit() -> None:
     world = World()
     world.overwhelming = 100
     await world.serve()
@@ -63,7 +63,7 @@ async def test_a_page_that_does_not_come_in_time_is_asked_for_in_smaller_ones() 
 
 
 @scene(virtual_time)
-async def test_an_object_that_fits_no_message_is_named(*, small_messages: None) -> None:
+async def test_object_too_large_for_a_message_is_located_in_the_error(*, small_messages: None) -> None:
     world = World()
     await world.serve()
     world.put("a")
@@ -72,7 +72,7 @@ async def test_an_object_that_fits_no_message_is_named(*, small_messages: None) 
         _ = [page async for page in world.store.pages(PREFIX)]
 
 
-def test_stored_bytes_come_back_with_their_revision():
+def test_stored_object_gets_its_revision_as_resource_version():
     entry = Entry.stored("default/a", OBJECT % (b"a", b"1"), 42)
     assert entry.obj["metadata"]["resourceVersion"] == "42"
     foreign = b'{"metadata": {"name": "a"}, "kind": "ConfigMap", "apiVersion": "v1", "data": {"metadata": "x"}}'

@@ -27,7 +27,7 @@ TEXT = {"type": "string"}
         ("self.?absent.orValue('z') == 'z'", {"absent": TEXT}),
     ],
 )
-def test_values_are_what_their_schema_says(rule, given):
+def test_cel_values_are_typed_by_their_schema(rule, given):
     value = {
         "when": "2026-01-01T00:00:00Z",
         "long": "90m",
@@ -66,7 +66,7 @@ WORDS = [
 
 
 @pytest.mark.parametrize("word", WORDS)
-def test_a_field_with_a_reserved_name_is_selected_as_it_is_or_escaped(word):
+def test_reserved_word_field_is_accessible_plain_or_escaped(word):
     """The JobSet operator's definition has such a rule."""
     given = {word: TEXT, "place": {**OBJECT, "properties": {word: TEXT}}}
     rules = [
@@ -79,7 +79,7 @@ def test_a_field_with_a_reserved_name_is_selected_as_it_is_or_escaped(word):
 
 
 @pytest.mark.parametrize("word", ["true", "false", "null", "in"])
-def test_a_field_named_like_a_word_of_the_grammar_is_only_there_escaped(word):
+def test_keyword_field_is_accessible_only_escaped(word):
     assert judged(ruled(OBJECT, f"self.__{word}__ == 'a'", **{word: TEXT}), {word: "a"}) == []
     assert judged(ruled(OBJECT, f"self.{word} == 'a'", **{word: TEXT}), {word: "a"}) != []
 

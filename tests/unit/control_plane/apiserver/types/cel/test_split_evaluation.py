@@ -18,7 +18,7 @@ NAMED = {"type": "object", "properties": {"name": {"type": "string"}}}
         "self.exists_one(a, a.name == 'n0') && self.all(a, self.exists_one(b, a.name == b.name))",
     ],
 )
-def test_items_are_compared_with_each_other_however_many_steps_that_takes(rule):
+def test_quadratic_rule_is_not_stopped_by_the_library_step_limit(rule):
     """Upstream stops at a cost of 1,000,000 an expression, not after 10,000 steps."""
     schema = {"type": "object", "properties": {"list": ruled({"type": "array", "items": NAMED}, rule)}}
     items = [{"name": f"n{number}"} for number in range(200)]
@@ -27,7 +27,7 @@ def test_items_are_compared_with_each_other_however_many_steps_that_takes(rule):
     assert "failed rule" in said
 
 
-def test_too_many_steps_stay_refused():
+def test_rule_over_the_runtime_cost_limit_is_rejected():
     rule = "self.all(a, self.all(b, self.all(c, a.name + b.name + c.name != '')))"
     schema = {"type": "object", "properties": {"list": ruled({"type": "array", "items": NAMED}, rule, "false")}}
     assert judged(schema, {"list": [{"name": f"n{number}"} for number in range(150)]}) == [

@@ -55,7 +55,7 @@ def _created(obj: Obj, manager: str = "kubectl-create") -> Obj:
     return result
 
 
-def test_a_creation() -> None:
+def test_apply_creates_the_object_with_managed_fields() -> None:
     made = _apply(None, _deployment(replicas=1, **_containers({"name": "c", "image": "i"})))
     assert made["spec"]["replicas"] == 1
     assert made["metadata"]["managedFields"] == [
@@ -77,13 +77,13 @@ def test_a_creation() -> None:
     ]
 
 
-def test_what_is_applied_is_told_in_upstreams_order() -> None:
+def test_applied_fields_are_serialized_in_upstream_order() -> None:
     (entry,) = _apply(None, _deployment(**_containers({"name": "c", "image": "i"})))["metadata"]["managedFields"]
     text = json.dumps(entry["fieldsV1"]["f:spec"]["f:template"]["f:spec"]["f:containers"], separators=(",", ":"))
     assert text == r"""{"k:{\"name\":\"c\"}":{".":{},"f:image":{},"f:name":{}}}"""
 
 
-def test_one_conflict_and_several() -> None:
+def test_single_and_multiple_conflicts_get_upstream_messages() -> None:
     live = _created(_deployment(replicas=1, paused=True))
     error = _refusal(live, _deployment(replicas=3))
     assert (error.code, error.reason) == (409, "Conflict")
@@ -127,7 +127,7 @@ def test_fields_no_longer_applied_go_unless_others_own_them() -> None:
     assert _entry(three, "other")["fieldsV1"] == {"f:spec": {"f:minReadySeconds": {}}}
 
 
-def test_giving_up_all_metadata_keeps_what_nobody_owns() -> None:
+def test_unapplying_all_metadata_keeps_unowned_fields() -> None:
     labelled = _deployment(replicas=1)
     labelled["metadata"]["labels"] = {"a": "b"}
     one = _apply(None, labelled)
@@ -169,7 +169,7 @@ def test_applying_the_same_again_is_a_no_op() -> None:
     assert again == one
 
 
-def test_objects_from_before_the_first_apply() -> None:
+def test_first_apply_assigns_existing_fields_to_before_first_apply() -> None:
     live = _deployment(replicas=1)
     live["metadata"]["uid"] = "u"
     error = _refusal(live, _deployment(replicas=2))
@@ -180,7 +180,7 @@ def test_objects_from_before_the_first_apply() -> None:
     assert {entry["manager"] for entry in made["metadata"]["managedFields"]} == {"before-first-apply", "kubectl"}
 
 
-def test_an_object_with_elements_that_cannot_be_told_apart_cannot_be_applied() -> None:
+def test_apply_fails_on_live_list_items_without_keys() -> None:
     live = {
         "apiVersion": "v1",
         "kind": "ServiceAccount",
@@ -235,7 +235,7 @@ def test_client_side_apply_is_taken_over_by_kubectl() -> None:
         ),
     ],
 )
-def test_refusals(change: Obj, code: int, text: str) -> None:
+def test_invalid_apply_configurations_are_rejected(change: Obj, code: int, text: str) -> None:
     error = _refusal(None, {**_deployment(), **change})
     assert error.code == code
     assert text in error.message
@@ -243,7 +243,7 @@ def test_refusals(change: Obj, code: int, text: str) -> None:
         assert error.message.startswith("failed to create typed patch object (")
 
 
-def test_keys_with_defaults() -> None:
+def test_list_map_keys_use_their_defaults() -> None:
     live = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "s", "uid": "u"},
             "spec": {"ports": [{"port": 80, "protocol": "TCP", "nodePort": 30000}]}}  # fmt: skip
     record(live, None, SERVICE, manager="k", now_s=NOW)
@@ -262,7 +262,7 @@ def test_status_is_claimed_only_through_its_subresource() -> None:
     assert (entry["subresource"], entry["fieldsV1"]) == ("status", {"f:status": {"f:replicas": {}}})
 
 
-def test_a_status_in_a_configuration_takes_nothing_from_who_reports_it() -> None:
+def test_applied_status_takes_no_ownership_from_the_status_manager() -> None:
     live = _created(_deployment(replicas=1))
     reported = {**copy(live), "status": {"replicas": 1}}
     record(reported, live, DEPLOYMENT, manager="controller", subresource="status", now_s=NOW)
@@ -277,7 +277,7 @@ _STEPS = st.lists(st.tuples(st.sampled_from(["one", "two", "three"]), _DATA, st.
 
 
 @given(_STEPS)
-def test_against_a_dumb_model_of_a_map(steps: list[tuple[str, dict[str, str], bool]]) -> None:
+def test_apply_matches_a_reference_model_of_a_map(steps: list[tuple[str, dict[str, str], bool]]) -> None:
     """Per key: its value and its owners. An apply takes, shares, or conflicts; it gives up what it leaves out."""
     live: Obj | None = None
     values: dict[str, str] = {}
@@ -313,7 +313,7 @@ def test_against_a_dumb_model_of_a_map(steps: list[tuple[str, dict[str, str], bo
         assert recorded == owners
 
 
-def test_a_volume_that_was_meant_for_a_claim_can_be_applied_again() -> None:
+def test_reapplying_a_prebound_pv_keeps_the_claim_ref_uid() -> None:
     """What binds them adds to the reference, which is not one value as others are."""
     volume = SCHEMAS.for_kind("", "v1", "PersistentVolume")
     wanted: Obj = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "v"}}
@@ -337,7 +337,7 @@ def test_duplicate_items_are_owned_as_one_and_replaced_only_by_force() -> None:
     assert _apply(live, _with_variables("3"), force=True)["spec"] == _with_variables("3")["spec"]
 
 
-def test_a_map_that_is_applied_empty_loses_its_keys_and_takes_nothing_along() -> None:
+def test_applying_an_empty_map_removes_its_keys_but_keeps_its_parent() -> None:
     live = _apply(None, _deployment(template={"metadata": {"labels": {"a": "b"}}}))
     emptied = _apply(live, _deployment(template={"metadata": {"labels": {}}}))
     assert "metadata" in emptied["spec"]["template"] and not emptied["spec"]["template"]["metadata"].get("labels")

@@ -34,7 +34,7 @@ def _members(node: dict[str, Any]) -> Paths:
 
 
 @given(_PATHS, _PATHS)
-def test_operations_are_those_of_sets(left: Paths, right: Paths) -> None:
+def test_field_set_operations_match_plain_sets(left: Paths, right: Paths) -> None:
     one, two = _node(left), _node(right)
     assert _members(one) == left
     assert _members(sets.union(one, two)) == left | right
@@ -47,7 +47,7 @@ def test_operations_are_those_of_sets(left: Paths, right: Paths) -> None:
 
 
 @given(_PATHS, _PATHS)
-def test_results_are_in_their_one_form(left: Paths, right: Paths) -> None:
+def test_field_set_results_are_canonical(left: Paths, right: Paths) -> None:
     """Equal sets are equal dicts: no-ops are found by comparing them."""
     one, two = _node(left), _node(right)
     assert sets.union(one, two) == _node(left | right)
@@ -56,7 +56,7 @@ def test_results_are_in_their_one_form(left: Paths, right: Paths) -> None:
     assert sets.is_valid(one)
 
 
-def test_texts_and_order() -> None:
+def test_path_formatting_and_iteration_order() -> None:
     path = ("f:spec", "f:ports", 'k:{"containerPort":80,"protocol":"TCP"}', "f:name")
     assert sets.path_text(path) == '.spec.ports[containerPort=80,protocol="TCP"].name'
     assert sets.path_text(("f:metadata", "f:finalizers", 'v:"x"')) == '.metadata.finalizers[="x"]'
@@ -64,7 +64,7 @@ def test_texts_and_order() -> None:
     assert list(sets.paths(tree)) == [("f:a",), ("f:b",), ("f:a", "f:z")]
 
 
-def test_what_is_no_set() -> None:
+def test_malformed_field_sets_are_invalid() -> None:
     for bad in ([], {"a": {}}, {"f:a": []}, {"k:{": {}}, {".": {"f:a": {}}}, {"f:a": {"g:b": {}}}):
         assert not sets.is_valid(bad)
     deep: dict[str, Any] = {}
@@ -74,7 +74,7 @@ def test_what_is_no_set() -> None:
 
 
 @given(_PATHS, _PATHS)
-def test_the_union_in_order_is_the_union_put_in_order(left: Paths, right: Paths) -> None:
+def test_ordered_union_equals_the_sorted_union(left: Paths, right: Paths) -> None:
     joined = sets.union_in_order(sets.in_order(_node(left)), _node(right))
     assert repr(joined) == repr(sets.in_order(_node(left | right)))
     assert sets.union_in_order(joined, _node(right)) is joined

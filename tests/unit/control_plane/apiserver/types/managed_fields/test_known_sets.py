@@ -20,7 +20,7 @@ def pod(container="c", **spec):
     return {"spec": {"containers": [{"name": container}], **spec}}
 
 
-def test_objects_that_differ_in_their_texts_share_a_set() -> None:
+def test_objects_differing_only_in_string_values_share_a_field_set() -> None:
     (one, first), (other, second) = fields("Pod", pod(hostname="one")), fields("Pod", pod(hostname="other"))
     assert first is second
     assert fields("Pod", pod(subdomain="one"), one)[1] is fields("Pod", pod(subdomain="other"), other)[1]
@@ -34,18 +34,18 @@ def test_objects_that_differ_in_their_texts_share_a_set() -> None:
         ("Event", {"type": "Normal", "reportingComponent": ""}, {"type": "Normal", "reportingComponent": "node"}),
     ],
 )
-def test_what_names_a_field_or_leaves_it_at_zero_makes_another_set(kind, one, other) -> None:
+def test_different_keys_or_zero_values_give_different_field_sets(kind, one, other) -> None:
     assert fields(kind, one)[1] != fields(kind, other)[1]
 
 
-def test_what_others_change_is_not_changed_in_a_shared_set() -> None:
+def test_shared_field_set_is_not_mutated_by_later_writes() -> None:
     (one, shared), before = fields("Pod", pod(hostname="one")), repr(fields("Pod", pod(hostname="one"))[1])
     changed, _ = fields("Pod", pod(hostname="other"), one)
     assert changed["metadata"]["managedFields"][0]["fieldsV1"] != shared
     assert repr(fields("Pod", pod(hostname="new"))[1]) == before
 
 
-def test_large_sets_are_not_kept() -> None:
+def test_large_field_sets_are_not_cached() -> None:
     large = {"data": {f"key-{number}": "" for number in range(known_sets.MOST_KEY_BYTES // 8)}}
     first, second = fields("ConfigMap", large)[1], fields("ConfigMap", large)[1]
     assert first == second and first is not second

@@ -32,7 +32,7 @@ def _owners(obj: Obj) -> dict[str, Any]:
     return {entry["manager"]: entry["fieldsV1"] for entry in obj["metadata"].get("managedFields", [])}
 
 
-def test_fields_stand_in_upstreams_order_whoever_wrote_them_first() -> None:
+def test_fields_are_serialized_in_upstream_order_regardless_of_write_order() -> None:
     """kube-apiserver writes them so, and its tests compare the text."""
     ports: Any = [{"port": port, "protocol": "TCP"} for port in (443, 80, 9)]
     metadata = {"name": "s", "uid": "u", "finalizers": ["x.y/b", "x.y/a"], "labels": {"z": "1", "a": "2"}}
@@ -51,7 +51,7 @@ def test_fields_stand_in_upstreams_order_whoever_wrote_them_first() -> None:
     )
 
 
-def test_a_creation_owns_what_was_set_in_upstreams_form() -> None:
+def test_create_owns_the_fields_it_set_in_upstream_format() -> None:
     deployment: Obj = {
         "apiVersion": "apps/v1",
         "kind": "Deployment",
@@ -164,7 +164,7 @@ def test_reset_forgets_and_untracked_objects_stay_untracked() -> None:
         assert "managedFields" not in later["metadata"]
 
 
-def test_a_client_may_write_entries_but_not_nonsense() -> None:
+def test_client_may_set_valid_managed_fields_and_invalid_ones_are_ignored() -> None:
     first = _write(_config_map(a="1"), None, "one")
     renamed = copy(first)
     renamed["metadata"]["managedFields"][0]["manager"] = "new"
@@ -179,7 +179,7 @@ def test_a_client_may_write_entries_but_not_nonsense() -> None:
         assert list(_owners(_write(broken, first, "x"))) == ["one"]
 
 
-def test_old_update_managers_are_folded() -> None:
+def test_oldest_update_managers_are_merged_beyond_ten_entries() -> None:
     obj = _write(_config_map(k0="0"), None, "m0")
     for index in range(1, 14):
         obj = _write({**obj, "data": {**obj["data"], f"k{index}": "x"}}, obj, f"m{index}", NOW + index)
@@ -197,7 +197,7 @@ def test_the_stored_object_is_not_changed() -> None:
     assert first == before
 
 
-def test_nobody_owns_what_the_server_sets() -> None:
+def test_server_set_metadata_is_unowned() -> None:
     obj = _config_map(a="1")
     obj["metadata"].update(creationTimestamp="2001-09-09T01:46:40Z", generation=1, resourceVersion="5")
     assert _owners(_write(obj, None, "one")) == {"one": {"f:data": {".": {}, "f:a": {}}}}
@@ -212,7 +212,7 @@ def _created(group: str, version: str, kind: str, **fields: Any) -> Any:
     return _owners(obj).get("x")
 
 
-def test_what_go_writes_as_null_has_an_owner() -> None:
+def test_fields_that_go_serializes_as_null_are_owned() -> None:
     claim: Obj = {"metadata": {"name": "c", "uid": "u"}, "spec": {"volumeMode": "Filesystem"}}
     compiled = SCHEMAS.for_kind("", "v1", "PersistentVolumeClaim")
     record(claim, None, compiled, manager="x", now_s=NOW)
@@ -228,7 +228,7 @@ def test_what_go_writes_as_null_has_an_owner() -> None:
     assert list(_owners(cleared)) == ["x"]
 
 
-def test_who_takes_away_what_go_writes_as_null_owns_it() -> None:
+def test_removing_a_field_that_go_serializes_as_null_takes_ownership() -> None:
     source = {"apiGroup": "example.com", "kind": "A", "name": "a"}
     claim: Obj = {"metadata": {"name": "c", "uid": "u"}, "spec": {"dataSourceRef": source}}
     compiled = SCHEMAS.for_kind("", "v1", "PersistentVolumeClaim")
@@ -242,7 +242,7 @@ def test_who_takes_away_what_go_writes_as_null_owns_it() -> None:
     }
 
 
-def test_a_list_that_is_gone_leaves_no_owners_of_its_elements() -> None:
+def test_removing_a_list_removes_ownership_of_its_items() -> None:
     drivers = [{"name": "a", "nodeID": "b"}]
     node: Obj = {"metadata": {"name": "n", "uid": "u"}, "spec": {"drivers": drivers}}
     compiled = SCHEMAS.for_kind("storage.k8s.io", "v1", "CSINode")
@@ -253,12 +253,12 @@ def test_a_list_that_is_gone_leaves_no_owners_of_its_elements() -> None:
     assert _owners(changed) == {}
 
 
-def test_an_empty_list_that_go_tells_from_none_has_an_owner() -> None:
+def test_empty_list_is_owned_where_go_distinguishes_it_from_nil() -> None:
     assert _created("", "v1", "LimitRange", spec={"limits": []}) == {"f:spec": {"f:limits": {}}}
     assert _created("", "v1", "LimitRange", spec={}) is None
 
 
-def test_of_elements_that_cannot_be_told_apart_nobody_owns_anything() -> None:
+def test_list_items_without_keys_leave_the_object_untracked() -> None:
     """An ObjectReference may lack the name that is its key; a LocalObjectReference then has an empty one."""
     secrets = [{"kind": "Secret"}]
     assert _created("", "v1", "ServiceAccount", automountServiceAccountToken=True, secrets=secrets) is None

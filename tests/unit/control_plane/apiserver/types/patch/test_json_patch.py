@@ -25,7 +25,7 @@ def _refusal(content_type: str, body: bytes, obj: Obj | None = None) -> ApiError
     return caught.value
 
 
-def test_operations() -> None:
+def test_json_patch_operations_apply_without_mutating_the_input() -> None:
     live = {"metadata": {"labels": {"a": "1"}}, "spec": {"l": [1, 2, 3]}}
     before = copy(live)
     result = _json(
@@ -84,7 +84,7 @@ def test_malformed_json_patches_are_400(body: bytes) -> None:
     assert error.message.startswith("error decoding patch: ")
 
 
-def test_bounds() -> None:
+def test_operation_count_and_copy_growth_are_limited() -> None:
     many = orjson.dumps([{"op": "test", "path": "/a", "value": 1}] * (MAX_OPERATIONS + 1))
     assert _refusal(JSON_PATCH, many).code == 413
     doubling = [{"op": "copy", "from": "/a", "path": f"/a/k{index}"} for index in range(40)]
@@ -92,7 +92,7 @@ def test_bounds() -> None:
     assert "exceeds the limit" in error.status["details"]["causes"][0]["message"]
 
 
-def test_strict_problems_and_types() -> None:
+def test_patch_parsing_reports_strict_errors_and_rejects_wrong_types() -> None:
     patch = parse_patch(JSON_PATCH, b'[{"op":"remove","path":"/a","why":1}]', POD)
     assert patch.problems == ['json patch unknown field "[0].why"']
     assert parse_patch(MERGE_PATCH, b'{"a":1,"a":2}', POD).problems == ['duplicate field "a"']

@@ -142,7 +142,7 @@ def test_ports_of_services_merge_by_port() -> None:
         ),
     ],
 )
-def test_refusals(patch: Obj, code: int, text: str) -> None:
+def test_invalid_strategic_patches_are_rejected(patch: Obj, code: int, text: str) -> None:
     with pytest.raises(ApiError) as caught:
         strategic.apply(_containers("a", "b"), patch, POD)
     assert caught.value.code == code
@@ -154,7 +154,9 @@ _NAMES = st.lists(st.sampled_from("abcdefg"), unique=True, max_size=6)
 
 
 @given(_NAMES, _NAMES, st.sets(st.sampled_from("abcdefg"), max_size=3), st.data())
-def test_against_a_dumb_model(live: list[str], wanted: list[str], deleted: set[str], data: st.DataObject) -> None:
+def test_merge_by_key_matches_a_reference_model(
+    live: list[str], wanted: list[str], deleted: set[str], data: st.DataObject
+) -> None:
     """Merging by key is a dict update; the order list's items come out in its order."""
     changed = [name for name in wanted if name not in deleted and data.draw(st.booleans())]
     patch = {

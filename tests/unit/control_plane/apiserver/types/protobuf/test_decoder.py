@@ -17,7 +17,7 @@ from argosy.objects.errors import ApiError
 from tests.unit.control_plane.apiserver.protobuf_writer import chunk, envelope, integer, varint
 
 
-def test_a_deployment() -> None:
+def test_deployment_decodes_to_its_json_form() -> None:
     deployment = {
         "metadata": {"name": "d", "labels": {"app": "x", "e": ""}},
         "spec": {
@@ -52,7 +52,7 @@ def test_a_deployment() -> None:
     assert list(decoded)[:2] == ["apiVersion", "kind"]
 
 
-def test_scalars_with_a_form_of_their_own() -> None:
+def test_times_bytes_and_other_special_types_decode_to_their_json_form() -> None:
     lease = chunk(2, integer(2, -1) + chunk(4, integer(1, 1_700_000_000) + integer(2, 123_456_789)))
     assert decode_envelope(envelope("coordination.k8s.io/v1", "Lease", lease))["spec"] == {
         "leaseDurationSeconds": -1,
@@ -73,7 +73,7 @@ def test_scalars_with_a_form_of_their_own() -> None:
 
 
 @pytest.mark.parametrize("version", ["v1", "meta.k8s.io/v1", "apps/v1", "policy/v1"])
-def test_delete_options_come_under_any_version(version: str) -> None:
+def test_delete_options_decode_under_any_api_version(version: str) -> None:
     raw = integer(1, 0) + chunk(2, chunk(1, "uid-1")) + chunk(4, "Background") + chunk(5, "All")
     assert decode_envelope(envelope(version, "DeleteOptions", raw)) == {
         "apiVersion": version,
@@ -161,7 +161,7 @@ def test_damaged_bodies_never_crash(data: st.DataObject) -> None:
         ("maximum", struct.pack("<d", 0.5), 0.5),
     ],
 )
-def test_schemas_say_what_go_would_write(name: str, raw: bytes | int, value: object) -> None:
+def test_json_schema_props_decode_to_the_json_that_go_writes(name: str, raw: bytes | int, value: object) -> None:
     message = messages.message("apiextensions.JSONSchemaProps")
     (number,) = (number for number, field in message.fields.items() if field.name == name)
     if isinstance(raw, int):
@@ -174,7 +174,7 @@ def test_schemas_say_what_go_would_write(name: str, raw: bytes | int, value: obj
     assert found == {name: value} and orjson.dumps(found) == orjson.dumps({name: value})
 
 
-def test_numbers_that_json_has_not_are_refused() -> None:
+def test_non_finite_numbers_are_rejected() -> None:
     message = messages.message("apiextensions.JSONSchemaProps")
     with pytest.raises(ProtobufError, match="unsupported value"):
         decode_message(varint(9 << 3 | 1) + struct.pack("<d", float("inf")), message)

@@ -37,12 +37,12 @@ def _answers() -> list[tuple[dict[str, Any], bytes]]:
 
 
 @pytest.mark.parametrize(("obj", "wanted"), [pytest.param(*each, id=each[0]["kind"]) for each in _answers()])
-def test_the_bytes_are_upstreams(obj: dict[str, Any], wanted: bytes) -> None:
+def test_encoded_bytes_match_upstream(obj: dict[str, Any], wanted: bytes) -> None:
     assert encode(obj) == wanted
     assert encode(decode_envelope(wanted)) == wanted
 
 
-def test_lists_and_frames_are_upstreams() -> None:
+def test_encoded_lists_and_watch_frames_match_upstream() -> None:
     items = [encode_raw({"metadata": {}}, "v1", "Binding")]
     listed = b"".join(list_parts("v1", "PodList", {"resourceVersion": "248"}, list(map(list_item, items))))
     assert listed.hex(" ").startswith("6b 38 73 00 0a 0d 0a 02 76 31 12 07 50 6f 64 4c 69 73 74 12")
@@ -58,20 +58,20 @@ def test_lists_and_frames_are_upstreams() -> None:
     )
 
 
-def test_null_is_as_good_as_absent() -> None:
+def test_null_fields_encode_like_absent_ones() -> None:
     nulls = {"data": None, "metadata": {"name": "a", "labels": None, "creationTimestamp": None}, "immutable": None}
     config = {"apiVersion": "v1", "kind": "ConfigMap"}
     assert encode({**config, **nulls}) == encode({**config, "metadata": {"name": "a"}})
 
 
-def test_what_has_no_form_is_refused() -> None:
+def test_unregistered_kind_or_mistyped_object_cannot_be_encoded() -> None:
     with pytest.raises(ProtobufError, match=r'no kind "Tab" is registered for version "example.org/v1"'):
         encode({"apiVersion": "example.org/v1", "kind": "Tab", "metadata": {}})
     with pytest.raises(ProtobufError, match="Pod of v1 is not as its schema has it"):
         encode({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": 5}})
 
 
-def test_objects_of_many_shapes_are_written_alike() -> None:
+def test_encoding_is_unchanged_when_the_plan_cache_overflows() -> None:
     """Plans are kept for so many shapes only; unknown fields make shapes, and are left out."""
     plain = encode({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}})
     for number in range(MAX_PLANS + 10):
@@ -176,7 +176,7 @@ def _as_held(value: Any, message: Message) -> Any:
 
 
 @given(st.data())
-def test_what_is_encoded_is_decoded_to_the_same(data: st.DataObject) -> None:
+def test_objects_round_trip_through_protobuf(data: st.DataObject) -> None:
     version, kind = data.draw(st.sampled_from(KINDS))
     message = messages.for_kind(version, kind)
     assert message is not None
@@ -188,7 +188,7 @@ def test_what_is_encoded_is_decoded_to_the_same(data: st.DataObject) -> None:
 
 
 @given(st.data())
-def test_schemas_of_definitions_come_back(data: st.DataObject) -> None:
+def test_crd_schemas_round_trip_through_protobuf(data: st.DataObject) -> None:
     message = messages.message("apiextensions.JSONSchemaProps")
     schema = data.draw(_values(message, 3))
     version = {"name": "v1", "served": True, "schema": {"openAPIV3Schema": schema}}

@@ -173,7 +173,7 @@ def test_every_message_a_table_names_exists() -> None:
                     assert messages.message(field.message)
 
 
-def test_tables_are_data() -> None:
+def test_table_modules_match_the_package_list() -> None:
     folder = os.path.join(os.path.dirname(messages.__file__), "tables")
     names = {name.removesuffix(".py") for name in os.listdir(folder) if name.endswith(".py")} - {"__init__"}
     assert names == set(messages.PACKAGES.values())
@@ -183,7 +183,7 @@ WITHOUT_PROTOBUF: frozenset[tuple[str, str]] = frozenset()
 """(apiVersion, kind) of what is served, and has no protobuf form upstream. All that is served today has one."""
 
 
-def test_all_that_is_served_or_taken_has_a_message() -> None:
+def test_every_served_or_accepted_kind_has_a_protobuf_message() -> None:
     """Go clients send every built-in kind so, and the bodies of subresources."""
     asked: set[tuple[str, str]] = {("policy/v1beta1", "Eviction")}
     for served in Resources(ALL).all():

@@ -130,7 +130,7 @@ def test_unknown_fields_are_pruned_and_named() -> None:
         ),
     ],
 )
-def test_wrong_types_are_the_decoders_errors(compiled: CompiledSchema, obj: dict[str, Any], message: str) -> None:
+def test_wrong_types_get_upstream_decoder_errors(compiled: CompiledSchema, obj: dict[str, Any], message: str) -> None:
     with pytest.raises(ApiError) as caught:
         compiled.decoded(obj)
     assert caught.value.code == 400
@@ -199,7 +199,7 @@ def test_unknown_kinds_are_refused_by_name() -> None:
         SCHEMAS.for_kind("example.org", "v1", "Nope")
 
 
-def test_the_catalogue_keeps_what_kinds_reach() -> None:
+def test_catalog_loads_only_definitions_reachable_from_its_kinds() -> None:
     from argosy.kinds.kind import Kind
 
     small = Catalog.load([Kind("apps", "v1", "Deployment", "deployments", "deployment", True)])
@@ -232,7 +232,7 @@ _JSON = st.recursive(
 
 
 @given(st.dictionaries(st.sampled_from(["apiVersion", "kind", "metadata", "spec", "status", "q"]), _JSON, max_size=6))
-def test_any_json_is_checked_without_a_crash_and_twice_gives_the_same(obj: dict[str, Any]) -> None:
+def test_checking_arbitrary_json_never_crashes_and_is_idempotent(obj: dict[str, Any]) -> None:
     first = POD.check(obj)
     pruned = copy(obj)
     second = POD.check(obj)

@@ -18,7 +18,7 @@ def schema_of(name: str, field: str) -> dict:
 
 
 @pytest.mark.parametrize("module", ["core_v1", "meta_v1", "apiextensions_v1", "networking_v1"])
-def test_models_are_read_as_pythons_parser_reads_them(module: str) -> None:
+def test_model_source_parser_agrees_with_python_ast(module: str) -> None:
     path = importlib.metadata.distribution("lightkube-models").locate_file(f"lightkube/models/{module}.py")
     classes = [node for node in ast.parse(path.read_text()).body if isinstance(node, ast.ClassDef)]
     source = models.Models(descriptions=False)

@@ -48,7 +48,7 @@ def test_a_micro_time_is_kept_to_the_microsecond_in_utc(text: str, kept: str | N
         ("2026-01-01T00:00:00.123456+25:00", ": time zone offset hour out of range"),
     ],
 )
-def test_other_micro_times_are_refused_in_gos_words(text: str, message: str) -> None:
+def test_invalid_micro_times_get_go_error_messages(text: str, message: str) -> None:
     with pytest.raises(ValueError) as caught:
         go_times.micro_time(text)
     assert str(caught.value) == f'parsing time "{text}"' + message.format("2006-01-02T15:04:05.000000Z07:00")

@@ -32,7 +32,7 @@ def bad_map(data=None, **rest):
 
 
 @scene("with_api")
-async def test_generation_counts_changes_of_the_spec(api) -> None:
+async def test_generation_increments_only_on_spec_changes(api) -> None:
     deployments = api.client().resource("apps", "v1", "deployments")
     made = await deployments.create(deployment())
     assert made["metadata"]["generation"] == 1
@@ -82,14 +82,14 @@ async def test_an_owner_given_twice_is_kept_once_with_a_warning(_api, http) -> N
     ],
 )
 @scene("with_rest")
-async def test_owners_and_finalizers_that_cannot_be(_api, http, *, metadata, message) -> None:
+async def test_invalid_owner_references_and_finalizers_are_rejected(_api, http, *, metadata, message) -> None:
     response, status = await http.call("POST", CONFIG_MAPS, json=named_map(**metadata))
     assert response.status == 422
     assert message in status["message"]
 
 
 @scene("with_rest")
-async def test_a_deployments_generation_counts_its_annotations(_api, http) -> None:
+async def test_deployment_generation_increments_on_annotation_changes(_api, http) -> None:
     path = f"{APPS}/deployments/d"
     await http.call("POST", f"{APPS}/deployments", json=labelled_deployment())
     for patch, generation in (
@@ -107,7 +107,7 @@ async def test_a_deployments_generation_counts_its_annotations(_api, http) -> No
 
 
 @scene("with_rest")
-async def test_an_endpoint_slices_generation_counts_its_labels(_api, http) -> None:
+async def test_endpointslice_generation_increments_on_label_changes(_api, http) -> None:
     path = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
     await http.call("POST", path, json={"metadata": {"name": "e"}, "addressType": "IPv4"})
     for patch, generation in (
@@ -118,7 +118,7 @@ async def test_an_endpoint_slices_generation_counts_its_labels(_api, http) -> No
         assert written["metadata"]["generation"] == generation, patch
 
 
-def test_a_late_bad_finalizer_is_found():
+def test_invalid_finalizer_at_the_end_of_a_long_list_is_reported():
     finalizers = [*(f"example.com/{index}" for index in range(MANY)), "bad !"]
     found = metadata.validate(bad_map(finalizers=finalizers, namespace="default"), CONFIG_MAP)
     assert [error.field for error in found] == ["metadata.finalizers", f"metadata.finalizers[{MANY}]"]

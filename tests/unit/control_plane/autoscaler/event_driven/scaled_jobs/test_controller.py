@@ -37,7 +37,7 @@ def end(world: World, name: str, type_: str, ago_s: float = 0) -> None:
 
 
 @scene(run)
-async def test_a_job_for_each_item_up_to_the_most(world: World) -> None:
+async def test_one_job_is_created_per_item_up_to_max_replica_count(world: World) -> None:
     queues = await started(world)
     item = world.api.put("scaledjobs", scaled_job(maxReplicaCount=3))
     await world.settle(3)
@@ -57,7 +57,7 @@ async def test_a_job_for_each_item_up_to_the_most(world: World) -> None:
 
 @pytest.mark.parametrize(("needed", "made"), [([], 3), (["Ready"], 2)])
 @scene(run)
-async def test_pending_jobs_will_take_items(world: World, *, needed: list[str], made: int) -> None:
+async def test_pending_jobs_count_against_the_queue_length(world: World, *, needed: list[str], made: int) -> None:
     queues = await started(world)
     queues.jobs = 2
     world.api.put("scaledjobs", scaled_job(scalingStrategy={"strategy": "accurate", "pendingPodConditions": needed}))
@@ -70,7 +70,7 @@ async def test_pending_jobs_will_take_items(world: World, *, needed: list[str], 
 
 
 @scene(run)
-async def test_the_jobs_that_ended_last_are_kept(world: World) -> None:
+async def test_history_limits_keep_the_most_recently_finished_jobs(world: World) -> None:
     queues = await started(world)
     queues.jobs = 5
     world.api.put("scaledjobs", scaled_job(successfulJobsHistoryLimit=1, failedJobsHistoryLimit=0))
@@ -96,7 +96,7 @@ async def test_a_new_spec_replaces_jobs_unless_gradual(world: World, *, strategy
 
 
 @scene(run)
-async def test_pausing(world: World) -> None:
+async def test_paused_scaledjob_creates_no_jobs(world: World) -> None:
     queues = await started(world)
     world.api.put("scaledjobs", scaled_job(minReplicaCount=1))
     await world.settle(3)
@@ -109,7 +109,7 @@ async def test_pausing(world: World) -> None:
 
 
 @scene(run)
-async def test_variables_are_those_of_the_jobs_container(world: World) -> None:
+async def test_trigger_env_variables_resolve_from_the_job_container(world: World) -> None:
     queues = await started(world)
     queues.jobs, made = None, template()
     made["spec"]["containers"].append({"name": "second", "env": [{"name": "PASSWORD", "value": "hush"}]})
@@ -132,7 +132,9 @@ async def test_variables_are_those_of_the_jobs_container(world: World) -> None:
     ],
 )
 @scene(run)
-async def test_what_cannot_be_is_refused_by_name(world: World, *, spec: JsonObject, problem: str) -> None:
+async def test_invalid_scaledjob_is_not_ready_and_names_the_problem(
+    world: World, *, spec: JsonObject, problem: str
+) -> None:
     (await started(world)).jobs = 5
     world.api.put("scaledjobs", scaled_job(**spec))
     await world.settle(3)

@@ -22,11 +22,13 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Goal
         (Strategy("custom", deduction=1, running_share=0.5), 10, 5, 0, 7),
     ],
 )
-def test_new_jobs(strategy: Strategy, items: int, running: int, pending: int, new: int) -> None:
+def test_each_strategy_computes_the_number_of_new_jobs(
+    strategy: Strategy, items: int, running: int, pending: int, new: int
+) -> None:
     assert strategy.new_jobs([Goal(1).reading(items)], running, pending) == new
 
 
 @pytest.mark.parametrize(("calculation", "new"), [("max", 2), ("min", 6), ("sum", 8), ("avg", 4)])
-def test_active_triggers_come_to_one_by_the_lengths_of_their_queues(calculation: str, new: int) -> None:
+def test_multiple_scalers_calculation_combines_active_triggers(calculation: str, new: int) -> None:
     readings = [Goal(10).reading(20), Goal(1).reading(6), Goal(1, activation=50).reading(40)]
     assert Strategy(calculation=calculation).new_jobs(readings, 0, 0) == new

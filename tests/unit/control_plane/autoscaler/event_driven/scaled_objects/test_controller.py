@@ -71,7 +71,7 @@ def condition(world: World, type_: str) -> tuple[str, str]:
 
 
 @scene(run)
-async def test_from_zero_with_the_first_item_and_back_after_the_cool_down(world: World) -> None:
+async def test_scales_from_zero_on_the_first_item_and_back_after_the_cooldown(world: World) -> None:
     queues = await started(world)
     world.api.put("scaledobjects", scaled())
     await world.settle(12)
@@ -92,7 +92,7 @@ async def test_from_zero_with_the_first_item_and_back_after_the_cool_down(world:
 
 
 @scene(run)
-async def test_what_never_had_work_has_no_cool_down(world: World) -> None:
+async def test_never_active_target_scales_to_zero_without_cooldown(world: World) -> None:
     await started(world)
     world.api.change("deployments", "default/web", {"spec": {"replicas": 3}})
     world.api.put("scaledobjects", scaled(cooldownPeriod=300))
@@ -101,7 +101,7 @@ async def test_what_never_had_work_has_no_cool_down(world: World) -> None:
 
 
 @scene(run)
-async def test_less_work_counts_once_its_window_is_over(world: World) -> None:
+async def test_scale_down_waits_for_the_stabilization_window(world: World) -> None:
     queues = await at_work(world, 1000)
     assert replicas(world) == 4
     queues.jobs = 5
@@ -117,7 +117,7 @@ async def test_less_work_counts_once_its_window_is_over(world: World) -> None:
 
 
 @scene(run)
-async def test_a_target_that_changes_meanwhile_is_not_left_until_the_next_poll(world: World) -> None:
+async def test_scale_conflict_is_retried_before_the_next_poll(world: World) -> None:
     queues = await started(world)
     queues.jobs = 25
     queues.meanwhile = lambda: world.api.change("deployments", "default/web", {"metadata": {"labels": {"a": "b"}}})
@@ -128,7 +128,7 @@ async def test_a_target_that_changes_meanwhile_is_not_left_until_the_next_poll(w
 
 
 @scene(run)
-async def test_it_holds_while_the_queue_is_away_and_says_so(world: World) -> None:
+async def test_unreachable_queue_holds_replicas_and_reports_trigger_error(world: World) -> None:
     queues = await at_work(world, 15)
     assert replicas(world) == 2
     queues.jobs = None
@@ -138,7 +138,7 @@ async def test_it_holds_while_the_queue_is_away_and_says_so(world: World) -> Non
 
 
 @scene(run)
-async def test_the_fallback_counts_after_some_failures(world: World) -> None:
+async def test_fallback_applies_after_the_failure_threshold(world: World) -> None:
     queues = await started(world)
     queues.jobs = None
     world.api.put("scaledobjects", scaled(fallback={"failureThreshold": 3, "replicas": 2}))

@@ -34,7 +34,7 @@ VALUES = {"one": 1.0, "two": 2.0, "five": 5.0, "lost": None}
         ("one / 0", math.inf),
     ],
 )
-def test_values(text: str, value: float | None) -> None:
+def test_formula_evaluates_like_expr_lang(text: str, value: float | None) -> None:
     assert Formula(text, VALUES).value(VALUES) == value
 
 
@@ -58,6 +58,6 @@ def test_values(text: str, value: float | None) -> None:
         pytest.param("sum([1,2,3,4,5,6,7,8,9], " * 9 + "1" + ")" * 9, "more than 20000 steps", id="slow"),
     ],
 )
-def test_what_gives_no_number_says_why(text: str, problem: str) -> None:
+def test_formula_without_a_numeric_result_raises_with_the_reason(text: str, problem: str) -> None:
     with pytest.raises(FormulaError, match=problem):
         Formula(text, VALUES).value(VALUES)

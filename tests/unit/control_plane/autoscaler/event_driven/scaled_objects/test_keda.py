@@ -93,7 +93,7 @@ def said(world: World, type_: str, name: str = "web") -> tuple[str, str, str]:
 
 
 @scene(run)
-async def test_what_never_had_work_goes_down_at_once(world: World) -> None:
+async def test_never_active_target_scales_to_zero_at_once(world: World) -> None:
     await started(world, replicas=3)
     world.api.put("scaledobjects", scaled(cooldownPeriod=300))
     await world.settle(3)
@@ -106,7 +106,7 @@ async def test_what_never_had_work_goes_down_at_once(world: World) -> None:
 
 
 @scene(run)
-async def test_the_first_cool_down_is_asked_for(world: World) -> None:
+async def test_initial_cooldown_period_delays_the_first_scale_to_zero(world: World) -> None:
     await started(world, replicas=3)
     world.api.put("scaledobjects", scaled(initialCooldownPeriod=120, pollingInterval=10))
     await world.settle(100)
@@ -116,7 +116,7 @@ async def test_the_first_cool_down_is_asked_for(world: World) -> None:
 
 
 @scene(run)
-async def test_the_cool_down_follows_a_trigger(world: World) -> None:
+async def test_cooldown_starts_when_the_trigger_goes_inactive(world: World) -> None:
     queues = await started(world)
     queues.jobs = 35
     down = {"scaleDown": {"stabilizationWindowSeconds": 30}}
@@ -133,7 +133,7 @@ async def test_the_cool_down_follows_a_trigger(world: World) -> None:
 
 
 @scene(run)
-async def test_a_pace_that_is_asked_for_is_kept(world: World) -> None:
+async def test_hpa_behavior_limits_the_scale_up_rate(world: World) -> None:
     queues = await started(world)
     queues.jobs = 1000
     up = {"scaleUp": {"policies": [{"type": "Pods", "value": 2, "periodSeconds": 10}]}}
@@ -147,7 +147,7 @@ async def test_a_pace_that_is_asked_for_is_kept(world: World) -> None:
 
 
 @scene(run)
-async def test_idle_replicas_are_fewer_than_the_least(world: World) -> None:
+async def test_idle_replica_count_applies_below_min_replica_count(world: World) -> None:
     queues = await started(world, replicas=5)
     world.api.put(
         "scaledobjects", scaled(idleReplicaCount=0, minReplicaCount=4, cooldownPeriod=20, pollingInterval=5)
@@ -163,7 +163,7 @@ async def test_idle_replicas_are_fewer_than_the_least(world: World) -> None:
 
 
 @scene(run)
-async def test_a_fallback_stands_for_a_trigger_that_fails(world: World) -> None:
+async def test_fallback_replicas_apply_while_a_trigger_fails(world: World) -> None:
     queues = await started(world, replicas=1)
     queues.jobs = None
     fallback = {"failureThreshold": 3, "replicas": 6}
@@ -197,7 +197,7 @@ async def test_a_fallback_stands_for_a_trigger_that_fails(world: World) -> None:
     ],
 )
 @scene(run)
-async def test_pausing(world: World, *, notes: dict[str, str], expected: int) -> None:
+async def test_pause_annotations_suspend_scaling(world: World, *, notes: dict[str, str], expected: int) -> None:
     queues = await started(world, replicas=2)
     queues.jobs = 100
     world.api.put("scaledobjects", scaled(notes=notes))
@@ -221,7 +221,7 @@ async def test_activation_can_be_forced(world: World) -> None:
 
 
 @scene(run)
-async def test_a_prometheus_that_wants_to_know_who_asks(world: World) -> None:
+async def test_prometheus_trigger_sends_trigger_authentication_credentials(world: World) -> None:
     asked: list[Request] = []
 
     async def answer(request: Request) -> Response:
@@ -258,7 +258,7 @@ def authentication(name: str, **spec: Any) -> JsonObject:
 
 
 @scene(run)
-async def test_a_password_of_the_workloads_environment(world: World) -> None:
+async def test_password_is_resolved_from_the_workload_environment(world: World) -> None:
     made = deployment(replicas=0)
     made["spec"]["template"]["spec"]["containers"][0]["env"] = [
         {"name": "REDIS_PASSWORD", "valueFrom": {"secretKeyRef": {"name": "redis", "key": "password"}}}
@@ -276,7 +276,7 @@ async def test_a_password_of_the_workloads_environment(world: World) -> None:
 
 
 @scene(run)
-async def test_cpu_sizes_what_runs_and_a_queue_starts_it(world: World) -> None:
+async def test_queue_trigger_activates_and_cpu_trigger_only_sizes(world: World) -> None:
     world.controllers("deployment-controller", "replicaset-controller")
     world.kubelet()
     made = deployment(replicas=2)
@@ -326,7 +326,9 @@ async def test_cpu_alone_never_goes_to_zero(world: World) -> None:
     ],
 )
 @scene(run)
-async def test_what_is_not_served_is_refused_by_name(world: World, *, spec: dict[str, Any], message: str) -> None:
+async def test_unsupported_features_fail_the_check_and_are_named(
+    world: World, *, spec: dict[str, Any], message: str
+) -> None:
     await started(world, replicas=2)
     world.api.put("triggerauthentications", authentication("vault", hashiCorpVault={"address": "http://vault"}))
     world.api.put("scaledobjects", scaled(**spec))
@@ -338,7 +340,7 @@ async def test_what_is_not_served_is_refused_by_name(world: World, *, spec: dict
 
 
 @scene(run)
-async def test_no_two_masters_of_one_workload(world: World) -> None:
+async def test_workload_managed_by_another_autoscaler_is_not_scaled(world: World) -> None:
     queues = await started(world, replicas=2)
     queues.jobs = 100
     world.api.put("horizontalpodautoscalers", autoscaler())
@@ -355,7 +357,7 @@ async def test_no_two_masters_of_one_workload(world: World) -> None:
 
 
 @scene(run)
-async def test_the_real_keda_has_everything_while_it_is_there(world: World) -> None:
+async def test_built_in_scaler_yields_while_the_keda_operator_holds_its_lease(world: World) -> None:
     def lease() -> JsonObject:
         spec = {"holderIdentity": "keda-operator-x", "renewTime": rfc3339_micro(world.host.clock.now())}
         return {"metadata": {"name": "operator.keda.sh", "namespace": "keda"}, "spec": spec}
@@ -373,7 +375,7 @@ async def test_the_real_keda_has_everything_while_it_is_there(world: World) -> N
 
 
 @scene(run)
-async def test_the_first_size_comes_back_where_that_is_asked_for(world: World) -> None:
+async def test_original_replica_count_is_restored_on_deletion_if_requested(world: World) -> None:
     queues = await started(world, replicas=3)
     queues.jobs = 80
     world.api.put("scaledobjects", scaled(advanced={"restoreToOriginalReplicaCount": True}))
@@ -386,7 +388,7 @@ async def test_the_first_size_comes_back_where_that_is_asked_for(world: World) -
 
 
 @scene(run)
-async def test_a_trigger_that_hangs_keeps_nobody_waiting(world: World) -> None:
+async def test_hanging_triggers_do_not_block_other_scaledobjects(world: World) -> None:
     async def never(_request: Request) -> Response:
         await world.settle(10**6)
         raise AssertionError
@@ -408,7 +410,7 @@ async def test_a_trigger_that_hangs_keeps_nobody_waiting(world: World) -> None:
 
 
 @scene(run)
-async def test_a_prometheus_that_is_away_is_told_of_in_the_same_words_each_time(world: World) -> None:
+async def test_unreachable_prometheus_gives_a_stable_error_message(world: World) -> None:
     """Other words at each look were an event and a status more each time."""
     await started(world)
     world.api.put("scaledobjects", scaled(triggers=[PROMETHEUS], pollingInterval=5))
@@ -417,7 +419,7 @@ async def test_a_prometheus_that_is_away_is_told_of_in_the_same_words_each_time(
     assert len([call for call in world.api.calls if call[1] == "scaledobjects"]) == 1
 
 
-def test_a_status_that_says_the_same_is_not_written_again() -> None:
+def test_unchanged_status_is_not_rewritten() -> None:
     @scene(run)
     async def body(world: World) -> None:
         await started(world)
@@ -430,7 +432,7 @@ def test_a_status_that_says_the_same_is_not_written_again() -> None:
     body()
 
 
-def test_the_definitions_are_named_as_kedas() -> None:
+def test_crd_names_match_keda() -> None:
     assert [meta.name(item) for item in keda_crds.ALL] == [
         "scaledobjects.keda.sh", "scaledjobs.keda.sh",
         "triggerauthentications.keda.sh", "clustertriggerauthentications.keda.sh",

@@ -28,7 +28,7 @@ def with_formula(formula: str, activation: str = "", **spec: Any) -> JsonObject:
 
 
 @scene(run)
-async def test_the_formula_alone_starts_and_sizes(world: World) -> None:
+async def test_formula_alone_decides_activation_and_replicas(world: World) -> None:
     queues = await started(world)
     queues.others = {"a": 100, "b": 98}
     world.api.put("scaledobjects", with_formula("a - b", activation="2"))
@@ -40,7 +40,7 @@ async def test_the_formula_alone_starts_and_sizes(world: World) -> None:
 
 
 @scene(run)
-async def test_a_trigger_that_is_given_up_is_nil(world: World) -> None:
+async def test_trigger_past_its_failure_threshold_is_nil_in_the_formula(world: World) -> None:
     queues = await started(world, replicas=1)
     queues.others = {"a": None, "b": 6}
     fallback = {"failureThreshold": 1, "replicas": 9, "behavior": "scalingModifiers"}
@@ -55,7 +55,7 @@ async def test_a_trigger_that_is_given_up_is_nil(world: World) -> None:
 
 
 @scene(run)
-async def test_another_fallback_stands_for_the_whole_formula(world: World) -> None:
+async def test_static_fallback_replaces_the_whole_formula(world: World) -> None:
     queues = await started(world, replicas=1)
     queues.others = {"a": None, "b": 60}
     world.api.put("scaledobjects", with_formula("a + b", fallback={"failureThreshold": 0, "replicas": 5}))
@@ -74,7 +74,7 @@ async def test_another_fallback_stands_for_the_whole_formula(world: World) -> No
     ],
 )
 @scene(run)
-async def test_without_a_number_the_size_stays(world: World, *, item: JsonObject, problem: str) -> None:
+async def test_formula_error_leaves_replicas_unchanged(world: World, *, item: JsonObject, problem: str) -> None:
     await started(world, replicas=3)
     world.api.put("scaledobjects", item)
     await world.settle(3)

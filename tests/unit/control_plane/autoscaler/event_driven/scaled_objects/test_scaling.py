@@ -25,7 +25,9 @@ LIMITS = Limits(0, 10, 300.0)
         (3, [None, Demand(1, True)], 0, 3),  # not down
     ],
 )
-def test_decisions(current: int, demands: list[Demand | None], idle_s: float, expected: int) -> None:
+def test_demands_determine_the_replica_count(
+    current: int, demands: list[Demand | None], idle_s: float, expected: int
+) -> None:
     assert decide(current, demands, LIMITS, idle_s=idle_s).replicas == expected
 
 
@@ -39,7 +41,7 @@ demands = st.one_of(st.none(), st.builds(Demand, st.integers(0, 10**6), st.boole
     st.integers(5, 20),
     st.floats(0, 1e4),
 )
-def test_always_within_the_limits(
+def test_replicas_always_stay_within_the_limits(
     current: int, asked: list[Demand | None], least: int, most: int, idle_s: float
 ) -> None:
     found = decide(min(current, most), asked, Limits(least, most, 300.0), idle_s=idle_s)

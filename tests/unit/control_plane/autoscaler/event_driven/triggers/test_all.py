@@ -20,7 +20,7 @@ CRON = {
 }
 
 
-def test_a_queue_asks_for_a_replica_for_each_portion() -> None:
+def test_queue_trigger_demands_one_replica_per_target_length() -> None:
     (trigger,) = parse([REDIS])
     assert isinstance(trigger, RedisTrigger)
     assert (trigger.host, trigger.port, trigger.goal.amount) == ("redis.default.svc", 6379, 10)
@@ -40,7 +40,7 @@ def test_a_queue_asks_for_a_replica_for_each_portion() -> None:
         (datetime(2026, 7, 1, 6, 0, 1, tzinfo=UTC), True),  # summer time
     ],
 )
-def test_a_schedule_is_in_its_own_time_zone(when: datetime, active: bool) -> None:
+def test_cron_trigger_uses_its_own_time_zone(when: datetime, active: bool) -> None:
     (trigger,) = parse([CRON])
     assert isinstance(trigger, CronTrigger)
     assert trigger.demand(when.timestamp()) == (Demand(6, True) if active else IDLE)
@@ -58,13 +58,13 @@ def test_a_schedule_is_in_its_own_time_zone(when: datetime, active: bool) -> Non
         ({**CRON, "metadata": {**CRON["metadata"], "start": "never"}}, "metadata.start: "),
     ],
 )
-def test_what_cannot_be_is_refused_by_name(trigger: dict[str, Any], failure: str) -> None:
+def test_invalid_trigger_is_rejected_naming_the_field(trigger: dict[str, Any], failure: str) -> None:
     with pytest.raises(TriggerError) as found:
         parse([trigger])
     assert str(found.value).startswith(f"spec.triggers[0].{failure}")
 
 
-def test_host_and_port_are_an_address_too() -> None:
+def test_redis_host_and_port_can_replace_the_address() -> None:
     metadata = {"host": "redis.default", "port": "6380", "listName": "l", "enableTLS": "true", "password": "x"}
     (trigger,) = parse([{"type": "redis", "metadata": metadata}], is_keda=True)
     assert isinstance(trigger, RedisTrigger)
@@ -94,7 +94,7 @@ def test_prometheus_settings_are_refused_by_name(change: dict[str, str], auth: d
         parse([trigger], [Found(auth=auth)], is_keda=True)
 
 
-def test_names_that_keda_does_not_know_are_told() -> None:
+def test_unknown_metadata_keys_produce_a_warning() -> None:
     trigger = {**PROMETHEUS, "metadata": {**PROMETHEUS["metadata"], "metricName": "old", "treshold": "1"}}  # type: ignore[dict-item]
     notes: list[str] = []
     (found,) = parse([trigger], is_keda=True, notes=notes)
@@ -102,7 +102,7 @@ def test_names_that_keda_does_not_know_are_told() -> None:
     assert notes == ["spec.triggers[0].metadata.treshold is unknown and has no effect"]
 
 
-def test_credentials_that_are_not_sent_are_told() -> None:
+def test_credentials_without_auth_modes_produce_a_warning() -> None:
     notes: list[str] = []
     parse([PROMETHEUS], [Found(auth={"bearerToken": "hush"})], is_keda=True, notes=notes)
     assert notes == ["spec.triggers[0].authenticationRef has credentials that are not sent without authModes"]

@@ -29,7 +29,9 @@ OF_CLUSTER = "ClusterTriggerAuthentication"
     ],
 )
 @scene(run)
-async def test_files(world: World, *, tmp_path: Path, kind: str, path: str, has_folder: bool, message: str) -> None:
+async def test_trigger_credentials_are_read_from_files(
+    world: World, *, tmp_path: Path, kind: str, path: str, has_folder: bool, message: str
+) -> None:
     (tmp_path / "redis.json").write_text('{"password": "hush"}\r\n', encoding="utf-8-sig")
     (tmp_path / "plain").write_text("hush")
     queues = await started(world, filepath_auth_root_path=str(tmp_path) if has_folder else "")

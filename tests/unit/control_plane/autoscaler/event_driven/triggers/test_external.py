@@ -70,7 +70,7 @@ async def test_a_scaler_with_and_without_tls() -> None:
 
 
 @pytest.mark.parametrize("more", [{"tlsCertFile": "/a"}, {"caCert": CA}, {"enableTLS": "true", "unsafeSsl": "true"}])
-def test_tls_that_cannot_be_had_is_refused(more: dict[str, str]) -> None:
+def test_unsupported_tls_settings_are_rejected(more: dict[str, str]) -> None:
     with pytest.raises(TriggerError, match=f"{[*more][-1]} is not supported"):
         trigger_of("external", {"scalerAddress": "a:1", **more})
 

@@ -50,7 +50,7 @@ def brokers() -> Iterator[str]:
     ],
 )
 @scene(real_time)
-async def test_lag(*, brokers: str, metadata: dict[str, str], lag: int) -> None:
+async def test_kafka_trigger_reads_consumer_group_lag(*, brokers: str, metadata: dict[str, str], lag: int) -> None:
     shared = {"bootstrapServers": f"gone.default.svc,{brokers}", "consumerGroup": "workers"}
     assert (await read("kafka", {**shared, **metadata})).value == lag
 
@@ -71,7 +71,7 @@ async def broker(answers: Sequence[Any], heard: list[bytes]) -> asyncio.Server:
 
 
 @scene(real_time)
-async def test_without_a_topic_all_count_that_the_group_reads() -> None:
+async def test_without_a_topic_lag_sums_all_topics_of_the_group() -> None:
     answers: list[Any] = []
     async with await broker(answers, heard := []) as server:
         port, topics = server.sockets[0].getsockname()[1], ("orders", "mails")
@@ -92,7 +92,7 @@ async def test_without_a_topic_all_count_that_the_group_reads() -> None:
     [("plaintext", b"PLAIN", b"\0me\0hush"), ("scram_sha512", b"SCRAM-SHA-512", b"n,,n=me,r=")],
 )
 @scene(real_time)
-async def test_who_asks_is_said_within_tls_only(*, sasl: str, mechanism: bytes, first: bytes) -> None:
+async def test_sasl_credentials_are_sent_only_over_verified_tls(*, sasl: str, mechanism: bytes, first: bytes) -> None:
     heard: list[bytes] = []
     answers = [
         admin.SaslHandShakeResponse_v1(0, [mechanism.decode()]),
@@ -124,6 +124,6 @@ async def test_who_asks_is_said_within_tls_only(*, sasl: str, mechanism: bytes, 
         ({"topic": "a", "partitionLimitation": "1-"}, {}, "partitionLimitation must be numbers and ranges"),
     ],
 )
-def test_what_cannot_be_is_refused_by_name(metadata: dict[str, str], auth: dict[str, str], problem: str) -> None:
+def test_invalid_kafka_settings_are_rejected(metadata: dict[str, str], auth: dict[str, str], problem: str) -> None:
     with pytest.raises(TriggerError, match=problem):
         trigger_of("kafka", {"bootstrapServers": "a:9092", "consumerGroup": "a", **metadata}, auth)

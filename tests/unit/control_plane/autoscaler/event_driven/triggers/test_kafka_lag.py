@@ -25,11 +25,11 @@ def partitions(*offsets: tuple[int, int]) -> list[Partition]:
         (LagRules(TEN, idles_without_offset=True), [(-1, 100)], 0),
     ],
 )
-def test_replicas(rules: LagRules, offsets: list[tuple[int, int]], replicas: int) -> None:
+def test_partition_lag_determines_replicas(rules: LagRules, offsets: list[tuple[int, int]], replicas: int) -> None:
     assert rules.reading(partitions(*offsets), {}).demand().replicas == replicas
 
 
-def test_a_partition_that_is_stuck_keeps_the_workload_active_but_not_large() -> None:
+def test_persistent_lag_keeps_the_trigger_active_but_is_not_counted() -> None:
     rules, memory = LagRules(TEN, excludes_persistent=True), dict[str, int]()
     found = [rules.reading(partitions((offset, 9)), memory) for offset in (1, 1, 2)]
     assert [(each.value, each.active) for each in found] == [(8, True), (0, True), (7, True)]

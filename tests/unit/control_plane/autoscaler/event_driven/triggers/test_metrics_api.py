@@ -57,7 +57,7 @@ async def test_a_failure_does_not_show_the_key() -> None:
 
 @pytest.mark.parametrize(("way", "value"), [("", 3), ("sum", 6), ("min", 1), ("max", 5)])
 @scene(real_time)
-async def test_the_endpoints_that_answer_come_to_one_value(*, way: str, value: int) -> None:
+async def test_values_of_responding_endpoints_are_aggregated(*, way: str, value: int) -> None:
     metadata = {**METADATA, "aggregateFromKubeServiceEndpoints": "true", "aggregationType": way}
     assert (await read("metrics-api", metadata, http=servers(1, 5)[0])).value == value
     with pytest.raises(TriggerFailure, match="none of 3 endpoints"):
@@ -65,7 +65,7 @@ async def test_the_endpoints_that_answer_come_to_one_value(*, way: str, value: i
 
 
 @scene(real_time)
-async def test_a_service_shows_its_own_certificate() -> None:
+async def test_server_certificate_is_verified_unless_unsafe_ssl() -> None:
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
         writer.write(b'HTTP/1.1 200 OK\r\nContent-Length: 12\r\n\r\n{"tasks": 4}')

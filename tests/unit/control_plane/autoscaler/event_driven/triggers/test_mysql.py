@@ -45,7 +45,7 @@ def dsn(port: int, options: str = "", login: str = "app:p@ss:/ü", host: str = N
 
 
 @scene(real_time)
-async def test_each_way_to_name_the_server(*, port: int) -> None:
+async def test_connection_string_and_separate_fields_both_connect(*, port: int) -> None:
     parts = {"host": NAME, "port": str(port), "username": "app", "dbName": "information_schema"}
     for metadata, auth in (({}, dsn(port)), (parts, {"password": "p@ss:/ü"})):
         found = await read("mysql", {**QUERY, **metadata}, auth)
@@ -81,6 +81,6 @@ async def test_tls_is_as_the_connection_string_says(*, port: int) -> None:
         ({**dsn(1, "&tls=false"), "ca": CA}, "asks for TLS, which would not be used"),
     ],
 )
-def test_what_cannot_be_is_refused_by_name(auth: dict[str, str], problem: str) -> None:
+def test_invalid_mysql_settings_are_rejected(auth: dict[str, str], problem: str) -> None:
     with pytest.raises(TriggerError, match=problem):
         trigger_of("mysql", QUERY, auth)

@@ -48,7 +48,7 @@ def url(port: int, mode: str, login: str = "app:it's%20p%40ss", host: str = NAME
 
 
 @scene(real_time)
-async def test_each_way_to_name_the_server(*, port: int) -> None:
+async def test_url_keyword_string_and_separate_fields_all_connect(*, port: int) -> None:
     words = {"connection": rf"host={NAME} port = {port} user=app password='it\'s p@ss' dbname=postgres"}
     parts = {"host": NAME, "port": str(port), "userName": "app", "dbName": "postgres", "sslmode": "disable"}
     for metadata, auth in (({}, url(port, "disable")), ({}, words), (parts, {"password": "it's p@ss"})):
@@ -107,12 +107,12 @@ async def test_a_query_must_give_one_number(*, port: int, query: str, problem: s
         ({**url(1, "prefer"), "tls": "enable"}, "the parameter tls is not supported"),
     ],
 )
-def test_what_cannot_be_is_refused_by_name(auth: dict[str, str], problem: str) -> None:
+def test_invalid_postgresql_settings_are_rejected(auth: dict[str, str], problem: str) -> None:
     with pytest.raises(TriggerError, match=problem):
         trigger_of("postgresql", QUERY, auth)
 
 
-def test_a_missing_library_is_told_with_the_command_that_installs_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_library_error_gives_the_pip_command(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None if name == "asyncpg" else name)
     with pytest.raises(TriggerError, match=r"needs asyncpg, .* -m pip install 'argosy\[keda\]'"):
         trigger_of("postgresql", QUERY, url(1, "disable"))

@@ -49,7 +49,9 @@ def queue(messages: int, published: float = 0, delivered: float = 0) -> dict[str
     ],
 )
 @scene(real_time)
-async def test_modes(*, metadata: dict[str, str], answer: dict[str, Any], value: float, active: bool) -> None:
+async def test_each_mode_reads_its_value_from_the_management_api(
+    *, metadata: dict[str, str], answer: dict[str, Any], value: float, active: bool
+) -> None:
     async def serve(request: Request) -> Response:
         assert "/prefix/api/queues/%2F" in request.url and request.headers["Authorization"] == "Basic bWU6cEBzcw=="
         return Response(200, {}, json.dumps(answer).encode())
@@ -81,7 +83,7 @@ async def test_modes(*, metadata: dict[str, str], answer: dict[str, Any], value:
         ({}, {"username": "a"}, "must be given together"),
     ],
 )
-def test_what_cannot_be_is_refused_by_name(metadata: dict[str, str], auth: dict[str, str], problem: str) -> None:
+def test_invalid_rabbitmq_settings_are_rejected(metadata: dict[str, str], auth: dict[str, str], problem: str) -> None:
     with pytest.raises(TriggerError, match=problem):
         trigger_of("rabbitmq", {"host": "amqp://a", "queueName": "a", **metadata}, auth)
 
@@ -126,7 +128,7 @@ def ports() -> Iterator[list[int]]:
 
 @pytest.mark.soak
 @scene(real_time)
-async def test_a_real_server(*, ports: list[int]) -> None:
+async def test_queue_length_is_read_from_a_real_rabbitmq(*, ports: list[int]) -> None:
     amqp, amqps, http = (f"{NAME}:{port}" for port in ports)
     connection = await aiormq.connect(f"amqp://keda:p%40ss@127.0.0.1:{ports[0]}/a%2Fb")
     channel = await connection.channel()

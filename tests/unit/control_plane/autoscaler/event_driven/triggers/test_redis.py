@@ -60,7 +60,7 @@ async def asked(server: asyncio.Server, key: str = "jobs", password: str = PASSW
 
 
 @scene(real_time)
-async def test_whatever_has_a_length_has_it() -> None:
+async def test_length_is_read_for_collection_keys_and_errors_are_reported() -> None:
     server = await redis()
     assert [await asked(server, key) for key in ("jobs", "names")] == [7, 7]
     with pytest.raises(TriggerFailure, match="text is a string, which has no length"):
@@ -73,7 +73,7 @@ async def test_whatever_has_a_length_has_it() -> None:
 
 
 @scene(real_time)
-async def test_a_service_shows_its_own_certificate(*, tmp_path: Path) -> None:
+async def test_server_certificate_is_verified_unless_unsafe_ssl(*, tmp_path: Path) -> None:
     authority = pki.Authority.create("redis-ca", real_host())
     authority.issue("redis", hosts=["redis.default.svc"], server=True).write(str(tmp_path / "server"))
     client, stranger = authority.issue("me"), pki.Authority.create("stranger", real_host())

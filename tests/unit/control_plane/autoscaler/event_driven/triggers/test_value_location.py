@@ -26,7 +26,9 @@ TEXT = b'# TYPE jobs_total counter\r\njobs_total{queue="a"} 3\r\njobs_total{queu
         ("prometheus", TEXT, "jobs", 9),
     ],
 )
-def test_values(language: str, body: bytes, location: str, value: float) -> None:
+def test_value_location_extracts_the_number_in_each_format(
+    language: str, body: bytes, location: str, value: float
+) -> None:
     assert FORMATS[language](location)(body) == value
 
 
@@ -43,7 +45,7 @@ def test_values(language: str, body: bytes, location: str, value: float) -> None
         ("prometheus", TEXT, 'jobs_total{queue="c"}', "has nothing at"),
     ],
 )
-def test_what_is_no_number_says_why(language: str, body: bytes, location: str, problem: str) -> None:
+def test_non_numeric_value_fails_with_the_reason(language: str, body: bytes, location: str, problem: str) -> None:
     with pytest.raises(TriggerFailure, match=problem):
         FORMATS[language](location)(body)
 
@@ -52,6 +54,6 @@ def test_what_is_no_number_says_why(language: str, body: bytes, location: str, p
     ("language", "location"),
     [("json", "a.*"), ("json", "a.#.n"), ("json", "a|@reverse"), ("json", "a."), ("prometheus", 'a{b=~"c"}')],
 )
-def test_other_locations_are_refused(language: str, location: str) -> None:
+def test_unsupported_value_locations_are_rejected(language: str, location: str) -> None:
     with pytest.raises(LocationError):
         FORMATS[language](location)

@@ -60,11 +60,11 @@ UNSAFE = {"cluster-autoscaler.kubernetes.io/safe-to-evict": "false"}
         (pod("a", owner="", priority=-11), None),
     ],
 )  # fmt: skip
-def test_what_keeps_a_node(item: JsonObject, reason: Blocked | None) -> None:
+def test_pods_that_block_scale_down_give_their_reason(item: JsonObject, reason: Blocked | None) -> None:
     assert kept_by(item) is reason
 
 
-def test_budgets_keep_nodes() -> None:
+def test_pdbs_block_scale_down() -> None:
     assert kept_by(pod("a"), Budgets([budget(0)])) is Blocked.BUDGET
     assert kept_by(pod("a"), Budgets([budget(1)])) is None
     assert kept_by(pod("a", namespace="kube-system"), Budgets([budget(1, "kube-system")])) is None
@@ -74,7 +74,7 @@ def test_budgets_keep_nodes() -> None:
     assert meta.name(two.pod) == "b"
 
 
-def test_flags_let_go_what_is_kept() -> None:
+def test_flags_allow_draining_otherwise_blocking_pods() -> None:
     loose = Settings(
         skip_nodes_with_local_storage=False,
         skip_nodes_with_system_pods=False,

@@ -26,14 +26,14 @@ def judged(
     return scale_down.judge({"small": state}, pods_on, Budgets(budgets), simulation, SETTINGS, NOW)
 
 
-def test_utilization_is_the_larger_share() -> None:
+def test_utilization_is_the_larger_of_cpu_and_memory() -> None:
     used = [pod("a", cpu="500m", memory="3Gi"), pod("b", cpu="500m", memory="128Mi", owner="DaemonSet")]
     assert scale_down.utilization(node("n"), used, SETTINGS) == pytest.approx(3.125 / 4)
     assert scale_down.utilization(node("n"), used[1:], SETTINGS) == pytest.approx(0.25)
     assert scale_down.utilization(node("n"), used[1:], Settings(ignore_daemonsets_utilization=True)) == 0
 
 
-def test_two_nodes_do_not_count_on_each_other() -> None:
+def test_two_nodes_are_not_both_removed_by_moving_pods_to_each_other() -> None:
     nodes = [node("a", cpu="1"), node("b", cpu="1")]
     verdict = judged(nodes, {"a": [pod("p", cpu="400m")], "b": [pod("q", cpu="400m")]})
     assert len(verdict.unneeded) == 1
@@ -57,7 +57,7 @@ def test_annotated_and_busy_nodes_stay() -> None:
     }
 
 
-def test_one_budget_is_not_spent_twice() -> None:
+def test_pdb_allowance_is_not_spent_twice() -> None:
     nodes = [node("a"), node("b"), node("c", cpu="8")]
     pods = {"a": [pod("p", cpu="100m")], "b": [pod("q", cpu="100m")], "c": [pod("r", cpu="5")]}
     verdict = judged(nodes, pods, budget(1))
@@ -65,7 +65,7 @@ def test_one_budget_is_not_spent_twice() -> None:
     assert verdict.unremovable["b"] == "NotEnoughPdb: default/q"
 
 
-def test_what_does_not_count_is_no_part_of_the_node() -> None:
+def test_ignored_mirror_pods_are_subtracted_from_node_capacity() -> None:
     used = [pod("a", cpu="500m"), pod("b", cpu="1", annotations={"kubernetes.io/config.mirror": "x"})]
     assert scale_down.utilization(node("n"), used, SETTINGS) == 0.75
     assert scale_down.utilization(node("n"), used, Settings(ignore_mirror_pods_utilization=True)) == 0.5

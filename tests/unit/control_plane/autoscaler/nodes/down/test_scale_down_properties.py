@@ -28,7 +28,7 @@ CPUS = st.integers(1, 40).map(lambda tenths: f"{tenths}00m")
     st.integers(0, 7),
     st.integers(0, 3),
 )
-def test_nodes_that_go_leave_room_for_their_pods(use: list[list[str]], least: int, going: int) -> None:
+def test_pods_of_removed_nodes_fit_on_the_remaining_nodes(use: list[list[str]], least: int, going: int) -> None:
     """Nodes of 4 CPUs; every subset that goes at once must leave places for all that ran there."""
     nodes = [node(f"n-{number}", cpu="4") for number in range(len(use))]
     pods_on: dict[str, list[JsonObject]] = {}

@@ -22,7 +22,7 @@ async def one_node(cluster: NodesWorld, **flags: Any) -> None:
 
 @pytest.mark.parametrize("is_taken_off", [True, False])
 @scene(run)
-async def test_an_annotation_holds_up_a_removal_for_a_while(cluster: NodesWorld, *, is_taken_off: bool) -> None:
+async def test_delay_deletion_annotation_postpones_node_removal(cluster: NodesWorld, *, is_taken_off: bool) -> None:
     await one_node(cluster)
     cluster.api.change("nodes", "small-1", {"metadata": {"annotations": {f"{DELAY_DELETION}logs": ""}}})
     cluster.remove_pods()
@@ -37,7 +37,9 @@ async def test_an_annotation_holds_up_a_removal_for_a_while(cluster: NodesWorld,
 
 @pytest.mark.parametrize("was_cordoned", [True, False])
 @scene(run)
-async def test_a_node_that_stays_after_all_is_cordoned_as_before(cluster: NodesWorld, *, was_cordoned: bool) -> None:
+async def test_failed_scale_down_restores_the_previous_cordon_state(
+    cluster: NodesWorld, *, was_cordoned: bool
+) -> None:
     await one_node(cluster)
     cluster.api.change("nodes", "small-1", {"spec": {"unschedulable": was_cordoned}})
     cluster.provider.faults.keeps = True
@@ -50,7 +52,7 @@ async def test_a_node_that_stays_after_all_is_cordoned_as_before(cluster: NodesW
 
 
 @scene(run)
-async def test_a_pod_may_say_that_it_is_as_a_daemon_sets(cluster: NodesWorld) -> None:
+async def test_pod_annotated_as_daemonset_pod_does_not_block_scale_down(cluster: NodesWorld) -> None:
     await one_node(cluster)
     cluster.remove_pods()
     cluster.pods(1, first=1, cpu="100m", owner="", nodeName="small-1", annotations={LIKE_A_DAEMON: "true"})
@@ -60,7 +62,9 @@ async def test_a_pod_may_say_that_it_is_as_a_daemon_sets(cluster: NodesWorld) ->
 
 @pytest.mark.parametrize(("is_local", "left"), [(True, ["new-2"]), (False, ["new-2", "old-1"])])
 @scene(run)
-async def test_whom_the_pause_after_a_new_node_holds(cluster: NodesWorld, *, is_local: bool, left: list[str]) -> None:
+async def test_scale_down_delay_after_add_is_global_or_per_group(
+    cluster: NodesWorld, *, is_local: bool, left: list[str]
+) -> None:
     groups = [group(name, labels={"pool": name}) for name in ("old", "new")]
     cluster.begin(*groups, scale_down_unneeded_time=20, scale_down_delay_type_local=is_local)
     cluster.pods(1, nodeSelector={"pool": "old"})
@@ -72,7 +76,7 @@ async def test_whom_the_pause_after_a_new_node_holds(cluster: NodesWorld, *, is_
 
 
 @scene(run)
-async def test_of_a_node_with_gpus_only_they_count(cluster: NodesWorld) -> None:
+async def test_gpu_node_utilization_counts_only_gpus(cluster: NodesWorld) -> None:
     cluster.begin(gpu_group("gpu"), **SOON)
     cluster.pods(1, cpu="10m", gpus="1")
     await cluster.settle(120)

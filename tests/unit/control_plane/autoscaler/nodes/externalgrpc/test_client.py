@@ -30,7 +30,7 @@ def hollow(cluster: NodesWorld, *names: str) -> HollowProvider:
 
 
 @scene(run)
-async def test_nodes_come_and_go(cluster: NodesWorld) -> None:
+async def test_scale_up_and_down_work_over_externalgrpc(cluster: NodesWorld) -> None:
     cluster.scale_by(await connected(cluster, hollow(cluster, "small", "other")))
     cluster.pods(3, nodeSelector={"pool": "small"})
     await cluster.settle(60)
@@ -42,7 +42,7 @@ async def test_nodes_come_and_go(cluster: NodesWorld) -> None:
 
 
 @scene(run)
-async def test_a_node_that_is_to_go_is_named_as_the_cluster_knows_it(cluster: NodesWorld) -> None:
+async def test_delete_nodes_request_carries_the_node_name_and_provider_id(cluster: NodesWorld) -> None:
     asked: list[bytes] = []
     client = await connected(cluster, hollow(cluster), NodeGroupDeleteNodes=lambda body: asked.append(body) or b"")
     cluster.scale_by(client)
@@ -85,7 +85,7 @@ async def test_options_are_read_in_either_form(cluster: NodesWorld, *, time: byt
 
 
 @scene(run)
-async def test_an_instance_that_cannot_be_made_says_why(cluster: NodesWorld) -> None:
+async def test_failed_instance_carries_its_error_info(cluster: NodesWorld) -> None:
     error = part(1, b"Stockout") + part(2, b"none left") + number(3, 1)
     listed = part(1, part(1, b"x://a") + part(2, number(1, 2) + part(2, error))) + part(1, part(1, b"x://b"))
     client = await connected(cluster, hollow(cluster), NodeGroupNodes=lambda _: listed)
@@ -96,7 +96,7 @@ async def test_an_instance_that_cannot_be_made_says_why(cluster: NodesWorld) -> 
 
 
 @scene(run)
-async def test_without_templates_a_group_grows_once_it_has_a_node(cluster: NodesWorld) -> None:
+async def test_group_without_a_template_scales_up_once_it_has_a_node(cluster: NodesWorld) -> None:
     client = await connected(cluster, hollow(cluster), **NONE_OPTIONAL)
     cluster.scale_by(client)
     cluster.pods(3)
@@ -108,7 +108,7 @@ async def test_without_templates_a_group_grows_once_it_has_a_node(cluster: Nodes
 
 
 @scene(run)
-async def test_a_group_that_cannot_be_asked_about_does_not_hold_the_others(cluster: NodesWorld) -> None:
+async def test_failing_group_does_not_block_other_groups(cluster: NodesWorld) -> None:
     def target(body: bytes) -> bytes:
         if body == part(1, b"broken"):
             raise RpcError(Code.INTERNAL, "the cloud is away")
@@ -124,7 +124,7 @@ async def test_a_group_that_cannot_be_asked_about_does_not_hold_the_others(clust
 
 @pytest.mark.parametrize("answer", [None, lambda _: b"\xff"], ids=["unimplemented", "unreadable"])
 @scene(run)
-async def test_a_server_that_is_no_provider_holds_everything(cluster: NodesWorld, *, answer: None) -> None:
+async def test_failing_node_groups_call_suspends_all_scaling(cluster: NodesWorld, *, answer: None) -> None:
     cluster.scale_by(await connected(cluster, hollow(cluster), NodeGroups=answer))
     cluster.pods(1)
     await cluster.settle(30)

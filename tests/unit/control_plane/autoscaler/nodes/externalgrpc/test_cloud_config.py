@@ -25,7 +25,7 @@ def opened(folder: Path, text: str, **flags: tuple[str, ...]) -> NodeProvider:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_the_file_is_read_as_editors_write_it(tmp_path: Path, encoding: str) -> None:
+def test_cloud_config_is_read_in_common_editor_encodings(tmp_path: Path, encoding: str) -> None:
     file = tmp_path / "cloud.yaml"
     file.write_bytes('Address: "[::1]:8086"\r\ncert: ""\r\nkey:\r\ngrpc_timeout: 1m30s\r\n'.encode(encoding))
     assert cloud_config.load(str(file)) == cloud_config.CloudConfig("[::1]:8086", None, 90.0)
@@ -48,18 +48,18 @@ def test_the_file_is_read_as_editors_write_it(tmp_path: Path, encoding: str) -> 
         ),
     ],
 )
-def test_a_file_that_cannot_work_is_refused(tmp_path: Path, text: str, said: str) -> None:
+def test_invalid_cloud_config_is_rejected(tmp_path: Path, text: str, said: str) -> None:
     with pytest.raises(ValueError, match=f"--cloud-config .*cloud.yaml: .*{said}"):
         opened(tmp_path, text.replace("HERE", str(tmp_path)))
 
 
-def test_groups_are_named_by_the_server_alone(tmp_path: Path) -> None:
+def test_nodes_flag_is_rejected_for_externalgrpc(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="are not for externalgrpc"):
         opened(tmp_path, "address: provider:8086", nodes=("0:1:small",))
 
 
 @scene(real_time)
-async def test_only_a_certificate_of_the_authority_is_answered(*, tmp_path: Path) -> None:
+async def test_mtls_accepts_only_certificates_from_the_configured_ca(*, tmp_path: Path) -> None:
     authority, other = (pki.Authority.create(name, real_host()) for name in ("groups", "other"))
     authority.identity.write(f"{tmp_path}/ca")
     authority.issue("autoscaler").write(f"{tmp_path}/known")

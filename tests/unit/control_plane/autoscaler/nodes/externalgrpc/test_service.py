@@ -40,7 +40,7 @@ async def test_a_node_is_found_by_its_provider_id_or_its_name(cluster: NodesWorl
 
 
 @scene(run)
-async def test_a_change_shows_at_once_and_keeps_within_the_group(cluster: NodesWorld) -> None:
+async def test_size_changes_show_at_once_and_respect_group_limits(cluster: NodesWorld) -> None:
     client = await connected(cluster, HollowProvider(cluster.machines, [group("small", most=3), group("other")]))
     await client.increase("small", 2)
     assert (await client.groups())[0].target_size == 2
@@ -62,7 +62,7 @@ async def test_a_change_shows_at_once_and_keeps_within_the_group(cluster: NodesW
 
 
 @scene(run)
-async def test_options_of_a_group_are_filled_up_with_the_askers_own(cluster: NodesWorld) -> None:
+async def test_group_options_fall_back_to_the_callers_defaults(cluster: NodesWorld) -> None:
     own = replace(group("own"), options=GroupOptions(scale_down_unneeded_time=1.5), gpu_label="accelerator")
     offer = await read(await connected(cluster, HollowProvider(cluster.machines, [own, group("plain")])))
     options = offer.groups["own"].options
@@ -81,7 +81,7 @@ async def test_prices_are_those_of_the_groups_template(cluster: NodesWorld) -> N
 
 
 @scene(run)
-async def test_what_a_provider_lacks_is_unimplemented(cluster: NodesWorld) -> None:
+async def test_unsupported_provider_calls_return_unimplemented(cluster: NodesWorld) -> None:
     client = await connected(cluster, HollowProvider(cluster.machines, [replace(group(), template=None)]))
     assert (await client.groups())[0].template is None
     with pytest.raises(ProviderError) as refusal:
@@ -90,7 +90,7 @@ async def test_what_a_provider_lacks_is_unimplemented(cluster: NodesWorld) -> No
 
 
 @scene(run)
-async def test_what_goes_wrong_with_a_provider_is_passed_on(cluster: NodesWorld) -> None:
+async def test_provider_errors_are_passed_to_the_client(cluster: NodesWorld) -> None:
     client = await connected(cluster, HollowProvider(cluster.machines, [group()]))
     faults = cluster.provider.faults
     faults.away = True
@@ -106,7 +106,7 @@ async def test_what_goes_wrong_with_a_provider_is_passed_on(cluster: NodesWorld)
 
 
 @scene(run)
-async def test_a_look_goes_on_when_the_asker_gives_up(cluster: NodesWorld) -> None:
+async def test_refresh_continues_after_the_client_times_out(cluster: NodesWorld) -> None:
     provider = Slow(cluster.machines, [group()])
     client = await connected(cluster, provider)
     with pytest.raises(ProviderError):

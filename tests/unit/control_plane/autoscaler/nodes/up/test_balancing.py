@@ -38,12 +38,12 @@ def targets(cluster: NodesWorld) -> list[int]:
         ({}, {"balancing_label": ("team",)}, False),
     ],
 )
-def test_what_is_similar(other: dict[str, Any], flags: dict[str, Any], expected: bool) -> None:
+def test_node_group_similarity(other: dict[str, Any], flags: dict[str, Any], expected: bool) -> None:
     one, two = Shape.of(node("one"), []), Shape.of(node("two", **other), [])
     assert are_similar(one, two, Settings(**flags)) is are_similar(two, one, Settings(**flags)) is expected
 
 
-def test_daemon_sets_on_one_side_only_make_a_difference() -> None:
+def test_groups_with_different_daemonset_overhead_are_not_similar() -> None:
     assert not are_similar(Shape.of(node("a"), [pod("agent", cpu="200m")]), Shape.of(node("b"), []), Settings())
 
 
@@ -65,7 +65,7 @@ async def test_new_nodes_are_spread_over_zones_beyond_one_groups_maximum(cluster
 
 
 @scene(run)
-async def test_without_the_flag_one_group_gets_all(cluster: NodesWorld) -> None:
+async def test_without_balancing_one_group_gets_all_new_nodes(cluster: NodesWorld) -> None:
     cluster.begin(zone("a"), zone("b"))
     cluster.pods(8)
     await cluster.settle(60)
@@ -73,7 +73,7 @@ async def test_without_the_flag_one_group_gets_all(cluster: NodesWorld) -> None:
 
 
 @scene(run)
-async def test_no_node_goes_where_the_pods_cannot(cluster: NodesWorld) -> None:
+async def test_balancing_skips_groups_where_the_pods_cannot_run(cluster: NodesWorld) -> None:
     cluster.begin(zone("a"), zone("b"), balance_similar_node_groups=True)
     cluster.pods(4, nodeSelector={ZONE: "b"})
     await cluster.settle(60)
@@ -81,7 +81,7 @@ async def test_no_node_goes_where_the_pods_cannot(cluster: NodesWorld) -> None:
 
 
 @scene(run)
-async def test_groups_of_one_label_keep_within_the_clusters_cores(cluster: NodesWorld) -> None:
+async def test_groups_balanced_by_label_respect_cores_total(cluster: NodesWorld) -> None:
     flags = {"balancing_label": ("kind",), "cores_total": (0, 10), "expander": ("least-waste",)}
     cluster.begin(zone("small"), zone("large", cpu="5", memory="64Gi"), balance_similar_node_groups=True, **flags)
     cluster.pods(8)

@@ -47,14 +47,14 @@ async def test_each_expander_hands_its_best_to_the_next(cluster: NodesWorld, *, 
 
 
 @scene(virtual_time)
-async def test_random_takes_any() -> None:
+async def test_random_expander_can_choose_any_group() -> None:
     options = [Option(item, item.template, 1, ()) for item in GROUPS]
     taken = {(await expanders.choose(options, ["random"], {}, SeededRng(seed))).group.name for seed in range(30)}
     assert taken == {"tight", "middle", "large"}
 
 
 @scene(run)
-async def test_the_highest_priority_that_can_grow_wins_and_a_change_holds_at_once(cluster: NodesWorld) -> None:
+async def test_priority_expander_picks_the_highest_and_reloads_its_configmap(cluster: NodesWorld) -> None:
     set_priorities(cluster, priorities="9: [.*]\r\n50:\r\n  - ^tig\r\n'10': [idd]\r\n")
     cluster.begin(*GROUPS, expander=("priority",))
     cluster.pods(4)
@@ -98,7 +98,7 @@ def rated(name: str, rate: str) -> Group:
 
 @pytest.mark.parametrize("over_the_wire", [False, True])
 @scene(run)
-async def test_the_cheapest_is_taken(cluster: NodesWorld, *, over_the_wire: bool) -> None:
+async def test_price_expander_picks_the_cheapest_group(cluster: NodesWorld, *, over_the_wire: bool) -> None:
     cluster.provider = Priced(cluster.machines, [rated("usual", "1"), rated("spot", "0.3"), rated("odd", "-1")])
     provider = await connected(cluster, cluster.provider) if over_the_wire else cluster.provider
     cluster.scale_by(provider, expander=("price",))
@@ -128,6 +128,8 @@ async def test_without_prices_the_next_expander_decides(cluster: NodesWorld) -> 
         (gpu_group("gpu"), 1, 6, 1000),
     ],
 )
-def test_nodes_should_suit_the_cluster(made: Group, nodes: int, cluster_nodes: int, expected: float) -> None:
+def test_price_expander_unfitness_depends_on_cluster_size(
+    made: Group, nodes: int, cluster_nodes: int, expected: float
+) -> None:
     option = Option(made, made.template, nodes, ())
     assert price.unfitness(option, cluster_nodes) == pytest.approx(expected, abs=0.001)

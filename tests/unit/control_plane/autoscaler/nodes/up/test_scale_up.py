@@ -33,7 +33,7 @@ def test_binpacking_fills_nodes() -> None:
     assert chosen(planned(pods, group("small", most=9))) == ("small", 3)
 
 
-def test_no_more_nodes_than_the_maximum_and_the_room() -> None:
+def test_scale_up_is_capped_by_group_maximum_and_cluster_headroom() -> None:
     pods = [pod(f"p-{number}", cpu="2") for number in range(7)]
     assert chosen(planned(pods, group("small", most=5, target=2))) == ("small", 3)
     assert chosen(planned(pods, group("small", most=5), room=2)) == ("small", 2)
@@ -53,7 +53,7 @@ def test_selectors_taints_and_affinity_decide() -> None:
     assert chosen(planned(pods, plain)) == ("plain", 3)
 
 
-def test_spread_by_host_takes_a_node_each() -> None:
+def test_hostname_topology_spread_needs_one_node_per_pod() -> None:
     constraint = {
         "maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule",
         "labelSelector": {"matchLabels": {"app": "web"}}, "minDomains": 3,
@@ -74,7 +74,7 @@ def test_daemon_sets_take_their_part_of_a_new_node() -> None:
     assert plan.refusal("uid-a") == "1 Insufficient cpu"
 
 
-def test_each_refusal_counts_groups() -> None:
+def test_no_scale_up_message_counts_groups_per_reason() -> None:
     plan = planned(
         [pod("a", cpu="50")], group("one"), group("two"), refusals=[scale_up.BACKOFF, scale_up.MAX_REACHED]
     )
@@ -82,7 +82,7 @@ def test_each_refusal_counts_groups() -> None:
     assert sorted(plan.refusal("uid-a").split(", ")) == sorted(said.split(", "))
 
 
-def test_what_fits_on_nodes_that_are_coming_brings_no_more() -> None:
+def test_pods_that_fit_on_upcoming_nodes_trigger_no_scale_up() -> None:
     simulation = Simulation([fresh_node(node("t"), "upcoming")], [])
     pods = [PodInfo.of(pod(f"p-{number}", owner="")) for number in range(3)]
     assert [info.key for info in scale_up.left_over(pods, simulation)] == ["default/p-2"]
@@ -96,7 +96,7 @@ def test_a_plan_leaves_the_simulation_as_it_was() -> None:
     assert simulation.fits(infos[0], "a")
 
 
-def test_only_pods_that_the_scheduler_gave_up_are_looked_at() -> None:
+def test_only_pods_marked_unschedulable_are_considered() -> None:
     condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
     waiting = {**pod("a"), "status": {"conditions": [condition]}}
     assert scale_up.is_unschedulable(waiting)
@@ -117,7 +117,9 @@ def test_only_pods_that_the_scheduler_gave_up_are_looked_at() -> None:
         (pod("a", annotations={scale_up.DELAY: "soon"}), 30, 0, True),
     ],
 )
-def test_who_may_bring_a_node(item: JsonObject, age_s: float, usual_s: float, expected: bool) -> None:
+def test_which_pending_pods_may_trigger_scale_up(
+    item: JsonObject, age_s: float, usual_s: float, expected: bool
+) -> None:
     condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
     waiting = {**item, "status": {"conditions": [condition]}}
     born = {meta.uid(item): NOW - age_s}

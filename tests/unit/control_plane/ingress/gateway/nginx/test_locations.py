@@ -46,7 +46,7 @@ def test_a_request_arrives_as_it_was_sent_with_any_body_or_as_a_websocket(front:
         assert lines.readline() == b"hello\n"
 
 
-def test_what_cannot_be_served_fails_and_is_not_left_to_a_wider_rule(front: Front) -> None:
+def test_unservable_rule_fails_instead_of_falling_through_to_a_wider_one(front: Front) -> None:
     front.service("idle")
     serve(
         front,
@@ -62,14 +62,14 @@ def test_what_cannot_be_served_fails_and_is_not_left_to_a_wider_rule(front: Fron
     assert {each: front.ask(each).who for each in expected} == expected
 
 
-def test_weights_divide_also_among_backends_that_are_not_there(front: Front) -> None:
+def test_weights_also_apply_to_missing_backends(front: Front) -> None:
     weights = {"web": 6, "other": 3, "missing": 1, "rest": 0}
     serve(front, {"backendRefs": [backend(name, weight=weight) for name, weight in weights.items()]})
     found = Counter(front.ask().who for _ in range(300))
     assert found.keys() == {"web", "other", 500} and found["web"] > 120 and found[500] < 70
 
 
-def test_headers_of_requests_and_answers_by_rule_and_backend(front: Front) -> None:
+def test_header_modifiers_apply_per_rule_and_per_backend(front: Front) -> None:
     changes: dict[str, Any] = {"set": pairs(x_set=ODD), "add": pairs(x_add="new", x_fresh="1"), "remove": ["X-GONE"]}
     own = backend("web", filters=[filtered("RequestHeaderModifier", add=pairs(x_set="more"))])
     both = [filtered(kind, **changes) for kind in ("RequestHeaderModifier", "ResponseHeaderModifier")]
@@ -155,7 +155,7 @@ def test_mirrors_get_copies_of_all_or_of_their_share(front: Front, pod: Callable
     assert front.ask("/a", method="POST", Content_Length="100000000").status == 413
 
 
-def test_a_silent_backend_is_given_up_after_the_shorter_timeout(front: Front) -> None:
+def test_unresponsive_backend_gets_504_after_the_shorter_timeout(front: Front) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         front.service("silent", f"127.0.0.1:{silent.getsockname()[1]}")
         unlimited = rule("web", path("/unlimited"), timeouts={"request": "0s"})
@@ -164,9 +164,7 @@ def test_a_silent_backend_is_given_up_after_the_shorter_timeout(front: Front) ->
 
 
 @pytest.mark.parametrize("has_own", [True, False])
-def test_tls_to_pods_that_have_the_name_and_the_authority(
-    front: Front, pod: Callable[..., str], has_own: bool
-) -> None:
+def test_backend_tls_policy_verifies_hostname_and_ca(front: Front, pod: Callable[..., str], has_own: bool) -> None:
     shown, own = certificate("pod.test"), certificate("gateway")
     address = pod("secure", shown=shown, clients=own[0])
     front.authority("ca", shown[0])

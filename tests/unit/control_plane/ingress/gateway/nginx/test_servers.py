@@ -25,7 +25,7 @@ from tests.unit.control_plane.ingress.gateway.world import (
 REGEX = "RegularExpression"
 
 
-def test_paths_exact_then_expressions_then_the_longest_prefix_whatever_their_order(front: Front) -> None:
+def test_path_precedence_is_exact_then_regex_then_longest_prefix(front: Front) -> None:
     front.gateway(listener(port=front.port))
     front.route("a", rule("web", path("/a")), rule("other", path("/a/b/")), rule("rest", path("/a/b/c", "Exact")))
     front.route("b", rule("rest", path("/a"), path("/a/b/[0-9]+", REGEX), path("/%C3%A4%20$x;", "Exact")))
@@ -50,7 +50,7 @@ def test_paths_exact_then_expressions_then_the_longest_prefix_whatever_their_ord
     assert {each: front.ask(each).who for each in expected} == expected
 
 
-def test_method_before_headers_before_the_query_and_more_before_fewer(front: Front) -> None:
+def test_match_precedence_is_method_then_headers_then_query_params(front: Front) -> None:
     front.gateway(listener(port=front.port))
     front.route(
         "a",
@@ -67,7 +67,7 @@ def test_method_before_headers_before_the_query_and_more_before_fewer(front: Fro
     assert front.ask(x_a='$host"', x_c="1").who == front.ask(x_b="y", body=b"").who == "rest"
 
 
-def test_the_most_specific_host_comes_first_and_a_listener_keeps_its_hosts_to_itself(front: Front) -> None:
+def test_most_specific_hostname_wins_and_listeners_are_isolated(front: Front) -> None:
     front.gateway(listener(port=front.port), listener("own", port=front.port, hostname="*.own.test"))
     wide, own = ([{"name": "front", "sectionName": name}] for name in ("http", "own"))
     front.route("any", rule("web", path("/long/path")), parentRefs=wide)
@@ -79,7 +79,7 @@ def test_the_most_specific_host_comes_first_and_a_listener_keeps_its_hosts_to_it
     assert [front.ask("/only", each).who for each in ("x.own.test", "b.example")] == ["rest", 404]
 
 
-def test_gateways_with_the_same_port_know_nothing_of_each_other(front: Front) -> None:
+def test_gateways_on_the_same_port_are_isolated(front: Front) -> None:
     for name, service in (("front", "web"), ("second", "other")):
         front.gateway(listener(port=front.port), key=name)
         front.route(name, rule(service), parentRefs=[{"name": name}])
@@ -90,7 +90,7 @@ def test_gateways_with_the_same_port_know_nothing_of_each_other(front: Front) ->
         assert b'"service": "other"' in connection.makefile("rb").read()
 
 
-def test_https_by_the_listeners_certificate_and_421_by_anothers_connection(front: Front) -> None:
+def test_https_uses_the_listener_certificate_and_misdirected_requests_get_421(front: Front) -> None:
     pems = {name: certificate(name) for name in ("*.a.test", "x.a.test", "include")}
     for number, pem in enumerate(pems.values()):
         front.secret(f"s{number}", pem)
@@ -110,7 +110,7 @@ def test_https_by_the_listeners_certificate_and_421_by_anothers_connection(front
 
 
 @pytest.mark.parametrize(("mode", "others"), [("AllowValidOnly", "hung up"), ("AllowInsecureFallback", "web")])
-def test_clients_certificates(front: Front, tmp_path: Path, mode: str, others: object) -> None:
+def test_listener_validates_client_certificates(front: Front, tmp_path: Path, mode: str, others: object) -> None:
     shown, known, unknown = certificate("a.test"), certificate("known"), certificate("unknown")
     front.secret("shown", shown)
     front.authority("ca", known[0])
@@ -148,7 +148,7 @@ def echo() -> Iterator[str]:
     server.stop(None).wait()
 
 
-def test_grpc_by_service_method_and_headers_in_plain_and_beside_https(front: Front, echo: str) -> None:
+def test_grpc_routes_match_service_method_and_headers_with_and_without_tls(front: Front, echo: str) -> None:
     def marked(name: str, match: dict[str, object]) -> dict[str, object]:
         return rule("echo", match, filters=[filtered("RequestHeaderModifier", set=pairs(x_rule=name))])
 

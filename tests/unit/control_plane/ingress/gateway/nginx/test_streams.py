@@ -13,7 +13,7 @@ from tests.unit.control_plane.ingress.gateway.front import FIRST, Front
 from tests.unit.control_plane.ingress.gateway.world import backend, listener, rule, terminating
 
 
-def test_tls_is_passed_on_or_ended_by_the_name_on_one_port(front: Front, pod: Callable[..., str]) -> None:
+def test_tls_passthrough_and_terminate_share_a_port_by_sni(front: Front, pod: Callable[..., str]) -> None:
     theirs, ours = certificate("*.pass.test"), certificate("end.test")
     front.service("secure", pod("secure", shown=theirs))
     front.secret("ours", ours)
@@ -32,7 +32,7 @@ def test_tls_is_passed_on_or_ended_by_the_name_on_one_port(front: Front, pod: Ca
             front.ask_tls(name, theirs)
 
 
-def test_tcp_goes_by_the_weights_of_the_oldest_route_and_without_one_is_closed(front: Front) -> None:
+def test_tcp_uses_the_oldest_routes_weights_and_closes_without_a_route(front: Front) -> None:
     front.gateway(listener("a", "TCP", front.port), listener("idle", "TCP", front.other_port))
     parents = [{"name": "front", "sectionName": "a"}]
     front.route("z", {"backendRefs": [backend("web"), backend("other")]}, kind="TCPRoute", parentRefs=parents)
@@ -43,7 +43,7 @@ def test_tcp_goes_by_the_weights_of_the_oldest_route_and_without_one_is_closed(f
         assert connection.recv(1) == b""
 
 
-def test_datagrams_go_there_and_back(front: Front) -> None:
+def test_udp_datagrams_are_proxied_both_ways(front: Front) -> None:
     with socket.socket(type=socket.SOCK_DGRAM) as server, socket.socket(type=socket.SOCK_DGRAM) as client:
         server.bind(("127.0.0.1", 0))
         server.settimeout(READY_S)

@@ -26,7 +26,7 @@ from tests.unit.control_plane.apiserver.https_server import https_server
 
 
 @scene("aggregated")
-async def test_every_verb_reaches_the_other_server(api, http, shelf) -> None:
+async def test_every_verb_is_proxied_to_the_aggregated_server(api, http, shelf) -> None:
     base = f"{PATH}/namespaces/default/flavours"
     response, made = await http.call("POST", base, json=flavour(taste="honey"))
     assert (response.status, made["taste"]) == (201, "honey")
@@ -52,7 +52,7 @@ async def test_every_verb_reaches_the_other_server(api, http, shelf) -> None:
 
 
 @scene("aggregated")
-async def test_a_resource_is_where_its_scope_has_it(api, http, shelf) -> None:
+async def test_request_path_must_match_the_resource_scope(api, http, shelf) -> None:
     """Who may read all of one namespace may not read what is of the whole cluster by its path."""
     for method, path, status in (
         ("GET", "shelves", 200),
@@ -78,7 +78,7 @@ async def test_a_resource_is_where_its_scope_has_it(api, http, shelf) -> None:
 
 
 @scene("aggregated")
-async def test_both_servers_ask_whether_one_may(api, http, shelf) -> None:
+async def test_both_api_server_and_aggregated_server_authorize_requests(api, http, shelf) -> None:
     bob = await api.http_of("bob")
     response, status = await bob.call("GET", f"{PATH}/namespaces/default/flavours")
     assert (response.status, status["reason"]) == (403, "Forbidden")
@@ -104,7 +104,7 @@ async def test_both_servers_ask_whether_one_may(api, http, shelf) -> None:
     assert response.status == 403
 
 
-def test_the_audit_log_has_what_was_passed_on(aggregated, tmp_path):
+def test_proxied_requests_are_audited_without_bodies(aggregated, tmp_path):
     log = Log(tmp_path)
 
     async def body(api, http, shelf):
@@ -152,7 +152,7 @@ async def test_a_watch_streams_and_ends_with_its_client(api, http, shelf) -> Non
 
 
 @scene("aggregated")
-async def test_an_upgraded_connection_is_joined(api, http, shelf) -> None:
+async def test_upgraded_connection_is_proxied_both_ways(api, http, shelf) -> None:
     async def echo(reader, writer):
         head = (await reader.readuntil(b"\r\n\r\n")).decode()
         if head.startswith("POST"):  # the server also looks whether this one is available
@@ -194,7 +194,7 @@ LIES = {
 
 
 @scene("aggregated")
-async def test_servers_that_lie_or_break_off_hurt_nobody_else(api, http, shelf, *, tmp_path) -> None:
+async def test_misbehaving_aggregated_servers_do_not_affect_other_requests(api, http, shelf, *, tmp_path) -> None:
     passed = {
         "kind": "APIResourceList",
         "groupVersion": f"{GROUP}/v9",

@@ -30,7 +30,7 @@ LINKS = Links(PREFIX, "10.244.0.7:8080", "127.0.0.1:8001")
         ("", ""),
     ],
 )
-def test_only_links_to_the_server_itself_lead_back(url, rewritten):
+def test_only_links_to_the_backend_itself_are_rewritten(url, rewritten):
     assert LINKS.rewritten(url) == rewritten
 
 
@@ -51,12 +51,12 @@ def test_only_links_to_the_server_itself_lead_back(url, rewritten):
         ("<style>a<b", "<style>a<b"),
     ],
 )
-def test_links_of_pages_and_nothing_else_change(page, rewritten):
+def test_html_rewriting_changes_only_links(page, rewritten):
     assert "".join(rewrite(page, LINKS.rewritten)) == rewritten
 
 
 @pytest.mark.parametrize("part", ["<a ", '<a b="', "<a b='", "<a b=", "<", "<!--", "</", "<script>", "<a   ", "<a b"])
-def test_a_hostile_page_costs_no_more_than_its_length(part):
+def test_rewriting_pathological_html_takes_linear_time(part):
     page = part * 40_000
     started = time.process_time()
     "".join(rewrite(page, LINKS.rewritten))

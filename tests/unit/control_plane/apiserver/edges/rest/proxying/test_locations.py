@@ -19,7 +19,7 @@ from argosy.control_plane.apiserver.edges.rest.proxying.locations import is_prox
         ("a:b:c:d", None),
     ],
 )
-def test_names_say_scheme_and_port(name, parts):
+def test_proxy_name_is_split_into_scheme_name_and_port(name, parts):
     assert split(name) == parts
 
 
@@ -40,5 +40,5 @@ def test_names_say_scheme_and_port(name, parts):
         ("", False),
     ],
 )
-def test_addresses_of_this_machine_and_this_link_are_refused(address, allowed):
+def test_loopback_and_link_local_addresses_are_not_proxyable(address, allowed):
     assert is_proxyable(address) is allowed

@@ -146,7 +146,7 @@ async def test_every_method_reaches_pod_and_service(api, http, port) -> None:
 
 
 @scene("proxied")
-async def test_https_is_spoken_where_it_is_asked_for_with_whoever_answers(api, http, port, *, tmp_path) -> None:
+async def test_https_proxying_does_not_verify_the_backend_certificate(api, http, port, *, tmp_path) -> None:
     api.rest_authority.issue("nobody-knows-me", server=True).write(str(tmp_path / "pod"))
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "pod.crt", tmp_path / "pod.key")
@@ -160,7 +160,7 @@ async def test_https_is_spoken_where_it_is_asked_for_with_whoever_answers(api, h
 
 
 @scene("proxied")
-async def test_the_server_learns_whence_and_not_who(api, http, port) -> None:
+async def test_backend_gets_forwarded_headers_but_no_user_identity(api, http, port) -> None:
     given = {"Authorization": "Bearer x", "X-Remote-User": "admin", "X-Forwarded-For": "192.0.2.9", "X-Mine": "1"}
     stranger = await api.http_of("", headers=None)
     response, _ = await stranger.call("GET", f"{POD}/web/proxy/", headers=given)
@@ -225,7 +225,7 @@ async def test_bodies_stream_both_ways_and_upgrades_pass(api, http, port, *, cap
 
 
 @scene("proxied")
-async def test_what_cannot_be_reached_is_said(api, http, port) -> None:
+async def test_unreachable_backend_is_reported_with_the_reason(api, http, port) -> None:
     async def refused(path, code, message):
         response, status = await http.call("GET", f"/api/v1/{path}/proxy/")
         assert (response.status, status["kind"], status["message"]) == (code, "Status", message)
@@ -249,7 +249,7 @@ async def test_what_cannot_be_reached_is_said(api, http, port) -> None:
 
 
 @scene("proxied")
-async def test_no_way_around_the_clusters_borders(api, http, port) -> None:
+async def test_proxy_rejects_targets_with_disallowed_addresses(api, http, port) -> None:
     for index, ip in enumerate(("127.0.0.1", "169.254.0.7")):
         await run_pod(api, port, f"sly-{index}", ip)
         response, status = await http.call("GET", f"{POD}/sly-{index}/proxy/")
@@ -263,7 +263,7 @@ async def test_no_way_around_the_clusters_borders(api, http, port) -> None:
 
 
 @scene("proxied")
-async def test_each_method_needs_its_verb(api, http, port) -> None:
+async def test_each_http_method_requires_its_rbac_verb(api, http, port) -> None:
     kind = {"apiVersion": "rbac.authorization.k8s.io/v1", "metadata": {"name": "look", "namespace": "default"}}
     rules = [{"apiGroups": [""], "resources": ["pods/proxy", "pods/exec"], "verbs": ["get"]}]
     reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "look"}
@@ -291,7 +291,7 @@ def with_nodes(with_rest, tmp_path):
 
 
 @scene("with_nodes")
-async def test_nodes_are_reached_at_their_own_api_with_our_certificate(api, http, *, tmp_path):
+async def test_node_proxy_uses_the_kubelet_client_certificate(api, http, *, tmp_path):
     api.rest_authority.issue("system:node:node-1", server=True).write(str(tmp_path / "node"))
     api.rest_authority.issue("kube-apiserver-kubelet-client").write(str(tmp_path / "kubelet"))
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

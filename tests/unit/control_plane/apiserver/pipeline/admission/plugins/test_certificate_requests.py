@@ -11,7 +11,7 @@ from tests.unit.control_plane.apiserver.api_cases import entitled, refused, simp
 
 
 @scene("with_api")
-async def test_certificate_requests_carry_their_requester_and_are_approved_by_the_permitted(api) -> None:
+async def test_csr_records_its_requester_and_is_approved_only_via_the_subresource(api) -> None:
     pem = b"-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----\n"
     request = {
         "apiVersion": "certificates.k8s.io/v1",
@@ -40,7 +40,7 @@ async def test_certificate_requests_carry_their_requester_and_are_approved_by_th
 
 
 @scene("with_api")
-async def test_who_may_not_sign_says_nothing_of_a_request(api) -> None:
+async def test_updating_csr_conditions_requires_the_sign_permission(api) -> None:
     """Upstream's CertificateSigning plug-in guards the conditions as it does the certificate."""
     group = "certificates.k8s.io"
     request = base64.b64encode(pki.certificate_request(pki.private_key(), "jane")).decode()
@@ -59,7 +59,7 @@ async def test_who_may_not_sign_says_nothing_of_a_request(api) -> None:
 
 
 @scene("with_api")
-async def test_nobody_asks_for_a_masters_certificate(api) -> None:
+async def test_csr_for_the_system_masters_group_is_rejected(api) -> None:
 
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes

@@ -18,7 +18,7 @@ def schema_of(properties):
 
 
 @scene("with_rest")
-async def test_a_format_that_its_type_does_not_have_is_told_once(_api, http) -> None:
+async def test_unrecognized_schema_format_warns_once(_api, http) -> None:
     pairs = (("integer", "int32"), ("number", "double"), ("string", "int64"), ("integer", "date"))
     properties = {name: {"type": type_, "format": name} for type_, name in pairs}
     response, made = await http.call("POST", DEFINITIONS, json=defined(**properties))
@@ -31,7 +31,7 @@ async def test_a_format_that_its_type_does_not_have_is_told_once(_api, http) -> 
 
 
 @scene("with_rest")
-async def test_a_whole_bound_is_answered_without_a_fraction(_api, http) -> None:
+async def test_integral_schema_bound_is_returned_without_a_fraction(_api, http) -> None:
     _, made = await http.call(
         "POST", DEFINITIONS, json=defined(a={"type": "number", "maximum": 10.0, "minimum": 1.5})
     )

@@ -12,7 +12,7 @@ TOLERATIONS = [
 
 
 @scene("with_api")
-async def test_who_replaces_tolerations_need_not_know_the_default_ones(api) -> None:
+async def test_default_tolerations_are_kept_when_tolerations_are_replaced(api) -> None:
     await api.account()
     made = await api.pods.create(pod())
     more = {"key": "mine", "operator": "Exists"}

@@ -39,7 +39,7 @@ async def causes(awaitable: Any) -> dict[str, str]:
 
 
 @scene("with_api")
-async def test_expressions_that_select_devices(api) -> None:
+async def test_invalid_device_selector_expressions_are_rejected(api) -> None:
     classes = api.client().deviceclasses
     path = "spec.selectors[0].cel.expression"
     for text, fault in {
@@ -64,7 +64,7 @@ async def test_expressions_that_select_devices(api) -> None:
 
 
 @scene("with_api")
-async def test_a_claim_that_changes_is_told_only_that_it_may_not(api) -> None:
+async def test_changing_a_claim_spec_reports_only_immutability(api) -> None:
     client = api.client()
     await client.resourceclaims.create(obj("ResourceClaim", "a", asking()))
     patch = {"spec": asking(**selecting("b"))}

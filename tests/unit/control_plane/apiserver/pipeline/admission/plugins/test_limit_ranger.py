@@ -32,7 +32,7 @@ def limits_of(api, *items):
 
 
 @scene("with_api")
-async def test_limit_ranges_fill_and_bound(api) -> None:
+async def test_limit_ranges_apply_defaults_and_enforce_min_and_max(api) -> None:
     await api.account()
     ranges = api.client().resource("", "v1", "limitranges")
     container = {"type": "Container", "default": {"cpu": "500m"}, "max": {"cpu": "1"}, "min": {"memory": "16Mi"}}

@@ -56,7 +56,7 @@ REFERENCES = [
 
 
 @scene("with_api")
-async def test_a_mirror_pod_refers_to_nothing(api) -> None:
+async def test_mirror_pod_may_not_reference_api_objects(api) -> None:
     await api.account()
     client, node = await registered(api)
     pods = client.resource("", "v1", "pods")
@@ -72,7 +72,7 @@ async def test_a_mirror_pod_refers_to_nothing(api) -> None:
 
 
 @scene("with_api")
-async def test_a_mirror_pod_belongs_to_its_node(api) -> None:
+async def test_mirror_pod_must_be_owned_by_its_node(api) -> None:
     await api.account()
     client, node = await registered(api)
     _, other = await registered(api, "n2")

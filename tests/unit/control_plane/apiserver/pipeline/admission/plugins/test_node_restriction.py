@@ -11,7 +11,7 @@ DEVICES = "resource.k8s.io"
 
 
 @scene("with_api")
-async def test_a_node_cannot_be_rid_of_what_others_said_of_it(api) -> None:
+async def test_node_cannot_remove_its_restricted_labels_or_taints(api) -> None:
     client, made = await registered(api)
     nodes = client.resource("", "v1", "nodes")
     owner = {"apiVersion": "v1", "kind": "Namespace", "name": "gone", "uid": "gone"}
@@ -38,7 +38,7 @@ async def test_a_node_cannot_be_rid_of_what_others_said_of_it(api) -> None:
 
 
 @scene("with_api")
-async def test_what_is_kept_of_a_node_is_its_own(api) -> None:
+async def test_node_may_write_only_its_own_objects_and_pvc_status(api) -> None:
     """Leases, drivers and devices, and claims only their status, whatever roles a node is given."""
     await grant(api, {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]})
     client, _ = await registered(api)
@@ -96,7 +96,7 @@ async def test_a_node_without_a_name_may_change_nothing(api) -> None:
 
 
 @scene("with_api")
-async def test_a_node_asks_for_certificates_of_its_own_name(api) -> None:
+async def test_node_may_create_csrs_only_for_its_own_name(api) -> None:
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes
     from cryptography.hazmat.primitives.asymmetric import ec

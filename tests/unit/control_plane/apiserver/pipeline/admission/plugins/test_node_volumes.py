@@ -20,7 +20,7 @@ async def forbidden(awaitable, word: str = "") -> None:
 
 
 @scene("with_api")
-async def test_a_node_makes_only_the_volumes_that_its_claims_ask_for(api) -> None:
+async def test_node_may_create_only_the_pvs_that_its_pvcs_request(api) -> None:
     claims = api.client().resource("", "v1", "persistentvolumeclaims")
     classes = api.client().resource("storage.k8s.io", "v1", "storageclasses")
     mine = await claims.create(claim("mine", "n1"))

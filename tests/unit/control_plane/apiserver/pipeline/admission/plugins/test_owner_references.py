@@ -18,7 +18,7 @@ def owned(name, kind="ConfigMap", **reference):
 
 
 @scene("with_api", enable_admission_plugins=(PLUGIN,))
-async def test_who_cannot_delete_an_object_gives_it_no_other_owner(api) -> None:
+async def test_changing_owner_references_requires_delete_permission(api) -> None:
     jane = (await entitled(api, "jane", rule("configmaps", "create", "update"))).resource("", "v1", "configmaps")
     made = await jane.create(owned("a"))
     error = await refused(jane.update({**made, "metadata": {**made["metadata"], "ownerReferences": []}}))
@@ -27,7 +27,7 @@ async def test_who_cannot_delete_an_object_gives_it_no_other_owner(api) -> None:
 
 
 @scene("with_api", enable_admission_plugins=(PLUGIN,))
-async def test_who_cannot_set_finalizers_on_an_owner_does_not_hold_it_up(api) -> None:
+async def test_block_owner_deletion_requires_finalizers_permission_on_the_owner(api) -> None:
     joe = await entitled(api, "joe", rule("configmaps", "create", "delete"), rule("nodes/finalizers", "update"))
     maps = joe.resource("", "v1", "configmaps")
     await maps.create(owned("a"))
@@ -39,6 +39,6 @@ async def test_who_cannot_set_finalizers_on_an_owner_does_not_hold_it_up(api) ->
 
 
 @scene("with_api")
-async def test_it_is_off_by_default(api) -> None:
+async def test_owner_references_enforcement_is_off_by_default(api) -> None:
     jane = await entitled(api, "jane", rule("configmaps", "create"))
     await jane.resource("", "v1", "configmaps").create(owned("a", blockOwnerDeletion=True))

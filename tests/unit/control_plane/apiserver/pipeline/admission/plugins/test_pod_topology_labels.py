@@ -7,7 +7,7 @@ from tests.unit.control_plane.apiserver.pipeline.pod_cases import pod
 
 
 @scene("with_api")
-async def test_pods_bear_the_zone_and_region_of_their_node(api) -> None:
+async def test_pods_get_the_zone_and_region_labels_of_their_node(api) -> None:
     await api.account()
     place = {"topology.kubernetes.io/region": "r", "topology.kubernetes.io/zone": "z"}
     labels = {**place, "kubernetes.io/hostname": "n"}

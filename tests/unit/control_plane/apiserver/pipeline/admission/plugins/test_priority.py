@@ -8,7 +8,7 @@ from tests.unit.control_plane.apiserver.pipeline.pod_cases import pod
 
 
 @scene("with_api")
-async def test_priority_classes_become_numbers(api) -> None:
+async def test_priority_class_name_resolves_to_a_priority_value(api) -> None:
     await api.account()
     made = await api.pods.create(pod(priorityClassName="system-node-critical"))
     assert made["spec"]["priority"] == 2_000_001_000

@@ -18,7 +18,7 @@ def editing(*verbs):
 
 
 @scene("with_api")
-async def test_who_edits_cluster_roles_does_not_become_an_administrator(api) -> None:
+async def test_editing_cluster_roles_cannot_escalate_to_cluster_admin(api) -> None:
     erin = await entitled(api, "erin", editing("create", "get", "patch", "update"), PODS)
     roles = erin.resource(RBAC, "v1", "clusterroles")
     error = await refused(roles.patch("of-erin", {"aggregationRule": AGGREGATION}))
@@ -36,7 +36,7 @@ async def test_who_edits_cluster_roles_does_not_become_an_administrator(api) -> 
 
 
 @scene("with_api")
-async def test_who_holds_the_rules_of_a_role_may_change_all_of_it(api) -> None:
+async def test_user_holding_all_rules_of_a_role_may_modify_it(api) -> None:
     erin = await entitled(api, "erin", editing("create", "get", "patch"), PODS)
     roles = erin.resource(RBAC, "v1", "clusterroles")
     made = await roles.create(simple("ClusterRole", "pods", RBAC, rules=[PODS]))
@@ -53,7 +53,7 @@ async def test_who_holds_the_rules_of_a_role_may_change_all_of_it(api) -> None:
 
 
 @scene("with_api")
-async def test_a_role_that_nobody_holds_can_still_be_collected(api) -> None:
+async def test_removing_finalizers_skips_the_escalation_check(api) -> None:
     erin = await entitled(api, "erin", editing("patch", "update", "get"))
     for plural, name in (("clusterroles", "cluster-admin"), ("clusterrolebindings", "cluster-admin")):
         objects = erin.resource(RBAC, "v1", plural)
@@ -64,7 +64,7 @@ async def test_a_role_that_nobody_holds_can_still_be_collected(api) -> None:
 
 
 @scene("with_api")
-async def test_escalate_is_asked_for_the_name_of_the_request(api) -> None:
+async def test_escalate_verb_is_checked_against_the_request_name(api) -> None:
     one = {"apiGroups": [RBAC], "resources": ["clusterroles"], "verbs": ["escalate"], "resourceNames": ["known"]}
     erin = await entitled(api, "erin", editing("create", "patch"), one)
     roles = erin.resource(RBAC, "v1", "clusterroles")
@@ -75,7 +75,7 @@ async def test_escalate_is_asked_for_the_name_of_the_request(api) -> None:
 
 
 @scene("with_api")
-async def test_a_binding_is_changed_by_who_may_bind_its_role(api) -> None:
+async def test_updating_a_binding_requires_permission_to_bind_its_role(api) -> None:
     label = {"metadata": {"labels": {"team": "a"}}}
     bind = {"apiGroups": [RBAC], "resources": ["clusterroles"], "verbs": ["bind"], "resourceNames": ["view"]}
     erin = await entitled(api, "erin", editing("create", "patch"), bind)
@@ -89,7 +89,7 @@ async def test_a_binding_is_changed_by_who_may_bind_its_role(api) -> None:
 
 
 @scene("with_api")
-async def test_nobody_grants_what_they_do_not_have(api) -> None:
+async def test_users_cannot_grant_permissions_they_do_not_hold(api) -> None:
     rules = [
         {"apiGroups": [RBAC], "resources": ["roles", "rolebindings"], "verbs": ["create", "update"]},
         {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]},

@@ -46,7 +46,7 @@ def sized_pod(name, **resources):
 
 
 @scene("with_api")
-async def test_what_is_created_is_charged_until_it_is_too_much(api) -> None:
+async def test_creates_are_charged_until_the_quota_is_exceeded(api) -> None:
     await quota(api, configmaps="2", count__configmaps="5", secrets="1")
     await api.configmaps.create(config_map("a"))
     await api.configmaps.create(config_map("b"), dry_run=True)
@@ -61,7 +61,7 @@ async def test_what_is_created_is_charged_until_it_is_too_much(api) -> None:
 
 
 @scene("with_api")
-async def test_pods_must_say_what_is_counted(api) -> None:
+async def test_pods_must_specify_the_resources_that_a_quota_tracks(api) -> None:
     await api.account()
     await quota(api, pods="2", requests_cpu="1", limits_memory="1Gi")
     said = await refusal(api.pods.create(sized_pod("a")))
@@ -74,7 +74,7 @@ async def test_pods_must_say_what_is_counted(api) -> None:
 
 
 @scene("with_api")
-async def test_a_quota_that_was_not_counted(api) -> None:
+async def test_quota_without_status_is_ignored_and_partial_usage_rejects_creates(api) -> None:
     metadata = {"name": "new", "namespace": "default"}
     spec = {"hard": {"configmaps": "0"}}
     await quotas_of(api).create({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": metadata, "spec": spec})
@@ -86,7 +86,7 @@ async def test_a_quota_that_was_not_counted(api) -> None:
 
 
 @scene("with_api")
-async def test_changes_are_charged_for_what_is_more(api) -> None:
+async def test_updates_are_charged_only_for_the_increase(api) -> None:
     await quota(api, services_nodeports="2", services="5")
     services = api.client().resource("", "v1", "services")
     spec = {"type": "NodePort", "ports": [{"name": "a", "port": 1}]}
@@ -102,7 +102,7 @@ async def test_changes_are_charged_for_what_is_more(api) -> None:
 
 
 @scene("with_api")
-async def test_a_pod_that_gets_a_deadline_is_charged_to_the_quotas_for_such(api) -> None:
+async def test_pod_given_an_active_deadline_is_charged_to_terminating_quotas(api) -> None:
     await api.account()
     ending, staying = ({"scopeName": name, "operator": "Exists"} for name in ("Terminating", "NotTerminating"))
     await quota(api, "ending", scope=ending, pods="1", requests_cpu="1")
@@ -122,7 +122,7 @@ async def test_a_pod_that_gets_a_deadline_is_charged_to_the_quotas_for_such(api)
 
 
 @scene("with_api")
-async def test_a_claim_that_changes_its_class_is_charged_to_the_quotas_for_that(api) -> None:
+async def test_pvc_changing_attributes_class_is_charged_to_that_class_quota(api) -> None:
     gold = {"scopeName": "VolumeAttributesClass", "operator": "In", "values": ["gold"]}
     await quota(api, "gold", scope=gold, persistentvolumeclaims="1", requests_storage="5Gi")
     claims = api.client().resource("", "v1", "persistentvolumeclaims")
@@ -144,7 +144,7 @@ async def test_a_claim_that_changes_its_class_is_charged_to_the_quotas_for_that(
 
 
 @scene("with_api")
-async def test_many_at_once_cannot_overspend(api) -> None:
+async def test_concurrent_creates_cannot_exceed_the_quota(api) -> None:
     await quota(api, configmaps="5")
     await quota(api, "other", configmaps="100")
     results = await asyncio.gather(

@@ -48,7 +48,7 @@ async def _account(api: Any, value: str) -> None:
 
 
 @scene("with_api")
-async def test_a_pod_has_no_secrets_that_its_account_does_not_name(api) -> None:
+async def test_pod_may_reference_only_secrets_listed_by_its_service_account(api) -> None:
     await _account(api, "true")
     for said, spec in REFUSED.items():
         error = await refused(api.pods.create(_pod("p", **spec)), 403)
@@ -65,6 +65,6 @@ async def test_a_pod_has_no_secrets_that_its_account_does_not_name(api) -> None:
 
 @pytest.mark.parametrize("value", ["false", "yes"])
 @scene("with_api")
-async def test_only_a_true_annotation_counts(api, *, value) -> None:
+async def test_mountable_secrets_are_enforced_only_when_the_annotation_is_true(api, *, value) -> None:
     await _account(api, value)
     await api.pods.create(_pod("p", volumes=[{"name": "v", "secret": {"secretName": "bad"}}]))

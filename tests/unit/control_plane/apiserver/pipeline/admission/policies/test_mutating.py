@@ -91,7 +91,7 @@ async def test_a_json_patch_is_applied(api):
 
 
 @scene("with_api")
-async def test_each_sees_what_others_made_and_is_asked_again_if_it_wants(api):
+async def test_policies_see_earlier_mutations_and_are_reinvoked_if_needed(api):
     def counting(name, **spec):
         text = f"Object{{data: {{'{name}': string(object.data.size())}}}}"
         unless = [{"name": "once", "expression": f"!('{name}' in object.data)"}]
@@ -136,7 +136,7 @@ FAILING = [
 
 
 @scene("with_api")
-async def test_what_fails_obeys_the_failure_policy(api) -> None:
+async def test_failed_mutation_obeys_the_failure_policy(api) -> None:
     for mutation, text in FAILING:
         await enforce(api, policy(mutation), binding())
         error = await refused(api.configmaps.create(config_map(a="1")), 403)
@@ -156,7 +156,7 @@ async def test_what_fails_obeys_the_failure_policy(api) -> None:
 
 
 @scene("with_api")
-async def test_a_patch_that_leaves_no_object_is_an_error_of_its_own(api) -> None:
+async def test_patch_producing_an_undecodable_object_returns_500(api) -> None:
     wrong = patches("[JSONPatch{op: 'add', path: object.data.path, value: 7}]")
     await enforce(api, policy(wrong), binding())
     await refused(api.configmaps.create(config_map(path="/data")), 500)
@@ -192,7 +192,7 @@ BAD = [
 
 
 @scene("with_api")
-async def test_policies_that_cannot_be_are_refused(api) -> None:
+async def test_invalid_mutating_policies_are_rejected(api) -> None:
     for spec, text in BAD:
         made = policy(applies("Object{}"))
         made["spec"] |= spec
@@ -201,7 +201,7 @@ async def test_policies_that_cannot_be_are_refused(api) -> None:
 
 
 @scene("with_api")
-async def test_what_is_wrong_is_told_at_once(api) -> None:
+async def test_expression_and_field_errors_are_reported_together(api) -> None:
     """Expressions are compiled though other fields are missing or make no sense."""
     made = policy(applies("nothing"), {"patchType": "Merge"}, {"patchType": "JSONPatch"}, reinvocationPolicy="")
     made["spec"]["variables"] = [
@@ -223,7 +223,7 @@ async def test_what_is_wrong_is_told_at_once(api) -> None:
 
 
 @scene("with_api")
-async def test_a_policy_without_a_spec_is_told_what_it_lacks(api) -> None:
+async def test_policy_without_a_spec_reports_the_required_fields(api) -> None:
     made = {**policy(), "spec": None}
     error = await refused(api.client().mutatingadmissionpolicies.create(made))
     assert [cause["field"] for cause in error.status["details"]["causes"]] == [
@@ -238,5 +238,5 @@ async def test_a_policy_without_a_spec_is_told_what_it_lacks(api) -> None:
     ["object.data.a == '1' ? [JSONPatch{op: 'remove', path: '/data/a'}] : []", "[JSONPatch{op: 'test'}]"],
 )
 @scene("with_api")
-async def test_patches_that_may_be(api, *, text) -> None:
+async def test_valid_json_patch_expressions_are_accepted(api, *, text) -> None:
     await enforce(api, policy(patches(text)))

@@ -96,7 +96,7 @@ FAULTS = [
 
 
 @scene("with_api")
-async def test_policies_that_cannot_be_are_refused(api) -> None:
+async def test_invalid_validating_policies_are_rejected(api) -> None:
     for spec, text in FAULTS:
         made = policy("true")
         made["spec"] |= spec
@@ -112,7 +112,7 @@ def undeclared(name):
 
 
 @scene("with_api")
-async def test_expressions_are_judged_beside_other_fields(api) -> None:
+async def test_expression_and_field_errors_are_reported_together(api) -> None:
     """Of a new policy and of a changed one."""
     wrong = {
         "failurePolicy": "Maybe",
@@ -153,7 +153,7 @@ BINDINGS = [
 
 
 @scene("with_api")
-async def test_bindings_that_cannot_be_are_refused(api) -> None:
+async def test_invalid_bindings_are_rejected(api) -> None:
     for spec, text in BINDINGS:
         made = binding()
         made["spec"] |= spec
@@ -164,7 +164,7 @@ async def test_bindings_that_cannot_be_are_refused(api) -> None:
 
 
 @scene("with_api")
-async def test_who_names_parameters_may_read_them(api) -> None:
+async def test_referencing_params_requires_permission_to_read_them(api) -> None:
     client = api.client()
     rule = {"apiGroups": [GROUP], "resources": ["*"], "verbs": ["*"]}
     role = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "author"}}
@@ -223,7 +223,7 @@ async def test_status_is_a_subresource_of_its_own(api, http):
 
 @pytest.mark.parametrize("plural", ["validatingadmissionpolicies", "validatingadmissionpolicybindings"])
 @scene("with_rest")
-async def test_every_verb(api, http, *, plural):
+async def test_policies_and_bindings_support_every_verb(api, http, *, plural):
     base = f"/apis/{GROUP}/v1/{plural}"
     make = policy if plural.endswith("policies") else binding
     _, found = await http.call("GET", f"/apis/{GROUP}/v1")
@@ -259,7 +259,7 @@ def labelled(make, name):
 
 
 @scene("with_rest")
-async def test_tables(api, http) -> None:
+async def test_policies_and_bindings_have_table_columns(api, http) -> None:
     reference = {"name": "a", "parameterNotFoundAction": "Deny"}
     await enforce(api, policy("true", "true", paramKind=LIMIT), binding(paramRef=reference), binding(name="c"))
     as_table = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}

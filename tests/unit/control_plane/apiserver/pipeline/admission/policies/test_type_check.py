@@ -11,7 +11,7 @@ DEPLOYMENTS = {"operations": ["*"], "apiGroups": ["apps"], "apiVersions": ["v1"]
 
 
 @scene("with_api")
-async def test_types_are_checked_for_the_status(api) -> None:
+async def test_type_check_warnings_are_written_to_the_status(api) -> None:
     good = policy(
         "object.spec.replicas > 1 && object.metadata.namespace != 'x' && variables.first.image != ''",
         "object.metadata.labels.all(key, key != '') && has(object.spec.paused)",

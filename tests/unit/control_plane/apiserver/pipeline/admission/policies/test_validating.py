@@ -20,7 +20,7 @@ async def said(api, obj=None):
 
 
 @scene("with_api")
-async def test_a_refusal_says_who_and_why(api) -> None:
+async def test_denial_names_the_policy_and_its_message(api) -> None:
     checks = {"expression": "object.data.a == 'x'", "message": " wants x "}
     await enforce(api, policy(checks), binding())
     assert (await api.configmaps.create(config_map("good", a="x")))["data"] == {"a": "x"}
@@ -35,7 +35,7 @@ async def test_a_refusal_says_who_and_why(api) -> None:
 
 
 @scene("with_api")
-async def test_policies_and_rules_speak_before_a_version_that_is_not_to_be_set(api) -> None:
+async def test_admission_and_validation_errors_precede_the_resource_version_error(api) -> None:
     """kube-apiserver leaves that refusal to its store, the last to be asked."""
     await enforce(api, policy({"expression": "object.data.a != 'bad'", "message": "no"}), binding())
 
@@ -57,7 +57,7 @@ REASONS = [("Forbidden", 403), ("Invalid", 422), ("RequestEntityTooLarge", 413)]
 
 
 @scene("with_api")
-async def test_reasons_become_codes(api) -> None:
+async def test_validation_reason_sets_the_http_status_code(api) -> None:
     for reason, _code in REASONS:
         checks = {"expression": f"object.metadata.name != '{reason.lower()}'", "reason": reason}
         await enforce(api, policy(checks, name=reason.lower()), binding(reason.lower(), reason.lower()))
@@ -77,7 +77,7 @@ MESSAGES = [
 
 @pytest.mark.parametrize(("validation", "expected"), MESSAGES, ids=range(len(MESSAGES)))
 @scene("with_api")
-async def test_messages(api, *, validation, expected) -> None:
+async def test_denial_message_comes_from_message_expression_or_its_fallbacks(api, *, validation, expected) -> None:
     written = policy({"expression": "false", **validation}, variables=[{"name": "v", "expression": "'v'"}])
     await enforce(api, written, binding())
     assert await said(api) == expected
@@ -99,7 +99,7 @@ SEEN = [
 
 
 @scene("with_api")
-async def test_what_expressions_see(api) -> None:
+async def test_expressions_see_the_request_variables(api) -> None:
     await enforce(api, policy(*SEEN), binding())
     await api.configmaps.create(config_map(a="1"))
     await enforce(api, policy("oldObject.data.a == '1' && object == null", name="q"), binding("q", "q"))
@@ -171,7 +171,7 @@ NOT_MEANT = {
 
 
 @scene("with_api")
-async def test_what_a_policy_is_not_about_passes(api) -> None:
+async def test_requests_that_a_policy_does_not_match_are_admitted(api) -> None:
     for name, spec in NOT_MEANT.items():
         await enforce(api, policy("false", name=name, **spec), binding(name, name))
     await enforce(api, policy("false", name="unbound"))
@@ -183,7 +183,7 @@ async def test_what_a_policy_is_not_about_passes(api) -> None:
 
 
 @scene("with_api")
-async def test_a_request_by_another_version_counts_and_is_shown_in_the_one_that_was_asked_for(api):
+async def test_equivalent_version_matches_and_is_converted_to_the_rule_version(api):
     rule = {"operations": ["*"], "apiGroups": ["autoscaling"], "apiVersions": ["v1"]}
     rule["resources"] = ["horizontalpodautoscalers"]
     target = {"kind": "Deployment", "name": "a", "apiVersion": "apps/v1"}
@@ -206,7 +206,7 @@ async def test_a_request_by_another_version_counts_and_is_shown_in_the_one_that_
 
 
 @scene("with_rest")
-async def test_actions_warn_or_do_nothing(api, http) -> None:
+async def test_warn_and_audit_actions_do_not_deny(api, http) -> None:
     await enforce(api, policy("false", {"expression": "false", "message": "again"}), binding(actions=["Warn"]))
     path = "/api/v1/namespaces/default/configmaps"
     response, made = await http.call("POST", path, json=config_map(a="1"))
@@ -228,7 +228,7 @@ async def test_actions_warn_or_do_nothing(api, http) -> None:
 
 
 @scene("with_api")
-async def test_policies_never_stand_in_the_way_of_policies(api) -> None:
+async def test_policies_do_not_apply_to_policy_resources(api) -> None:
     everything = {"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*/*"]}
     await enforce(api, policy("false", rules=[everything]), binding())
     await refused(api.configmaps.create(config_map()))
@@ -291,7 +291,7 @@ async def test_parameters_by_name_and_by_labels(api) -> None:
 
 
 @scene("with_api")
-async def test_parameters_that_cannot_be(api):
+async def test_misconfigured_params_deny_the_request(api):
     cases = [
         ({**LIMIT, "kind": "Nonsense"}, by_name("x"), "policy: failed to find resource referenced by paramKind: "),
         ({**LIMIT, "kind": "Namespace"}, by_name("default", namespace="default"), "binding: paramRef.namespace must"),
@@ -316,7 +316,7 @@ async def test_parameters_that_cannot_be(api):
 
 
 @scene("with_api")
-async def test_custom_resources_are_parameters_and_judged(api):
+async def test_custom_resources_work_as_params_and_are_validated(api):
     kind = {"apiVersion": f"{crd_cases.GROUP}/v1", "kind": "CronTab"}
 
     def crontab(name, replicas):

@@ -56,7 +56,7 @@ async def judged(api, kind, name="cm"):
 
 @pytest.mark.parametrize("kind", KINDS)
 @scene("hooked")
-async def test_many_are_listed_asked_and_deleted_at_once(api, server, *, kind):
+async def test_many_configurations_are_listed_called_and_deleted_as_a_collection(api, server, *, kind):
     server.answer = judging(kind)
     for number in range(10):
         await write(api, kind, f"c{number}", hook(server, path=f"/{number}", rules=[RULE]))
@@ -70,7 +70,7 @@ async def test_many_are_listed_asked_and_deleted_at_once(api, server, *, kind):
 
 @pytest.mark.parametrize("kind", KINDS)
 @scene("hooked")
-async def test_rules_that_change_change_what_is_asked(api, server, *, kind):
+async def test_updated_rules_change_which_requests_call_the_webhook(api, server, *, kind):
     server.answer = judging(kind)
     made = await write(api, kind, "c", hook(server, path="/a", rules=[RULE]))
     assert await judged(api, kind) == 1
@@ -85,14 +85,14 @@ async def test_rules_that_change_change_what_is_asked(api, server, *, kind):
 
 
 @scene("hooked", judging("Mutating"))
-async def test_a_condition_exempts_a_name(api, server):
+async def test_match_condition_skips_the_webhook_for_a_name(api, server):
     skipping = [{"name": "skip-me", "expression": "object.metadata.name != 'skip-me'"}]
     await write(api, "Mutating", "c", hook(server, path="/a", rules=[RULE], matchConditions=skipping))
     assert (await judged(api, "Mutating"), await judged(api, "Mutating", "skip-me")) == (1, 0)
 
 
 @scene("hooked", judging("Validating"))
-async def test_definitions_of_custom_resources_can_be_refused(api, server):
+async def test_webhook_can_deny_crds(api, server):
     rule = {"operations": ["CREATE"], "apiGroups": ["apiextensions.k8s.io"], "apiVersions": ["*"]}
     rule["resources"] = ["customresourcedefinitions"]
     await write(api, "Validating", "c", hook(server, rules=[rule]))
@@ -103,7 +103,7 @@ async def test_definitions_of_custom_resources_can_be_refused(api, server):
 
 @pytest.mark.parametrize("kind", KINDS)
 @scene("hooked")
-async def test_conditions_are_judged_beside_other_fields(api, server, *, kind):
+async def test_match_condition_and_field_errors_are_reported_together(api, server, *, kind):
     conditions = [{"name": "a", "expression": " 1 "}, {"name": "b"}]
     wrong = hook(server, matchConditions=conditions, sideEffects="Some")
     with pytest.raises(ApiError) as caught:

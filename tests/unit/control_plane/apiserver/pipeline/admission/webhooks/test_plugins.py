@@ -14,7 +14,7 @@ from tests.unit.control_plane.apiserver.webhook_cases import RULE, answer, confi
 
 
 @scene("hooked")
-async def test_a_webhook_hears_of_every_operation(api, server) -> None:
+async def test_webhook_is_called_for_every_operation(api, server) -> None:
     made = await configure(api, "Validating", hook(server))
     (spec,) = made["webhooks"]
     assert (spec["failurePolicy"], spec["matchPolicy"], spec["timeoutSeconds"]) == ("Fail", "Equivalent", 10)
@@ -48,7 +48,7 @@ async def test_a_webhook_hears_of_every_operation(api, server) -> None:
 
 
 @scene("hooked")
-async def test_what_no_webhook_wants_is_not_told(api, server) -> None:
+async def test_webhook_is_not_called_for_unmatched_requests(api, server) -> None:
     other = {**RULE, "resources": ["secrets", "pods/*"]}
     only = [
         hook(server, "a.example.org", rules=[other]),
@@ -91,7 +91,7 @@ async def test_refusals_name_the_webhook(api, server):
 
 
 @scene("with_rest", http=LoopbackHttp())
-async def test_a_patch_changes_the_object_and_what_is_only_the_servers_stays(api, http, *, tmp_path):
+async def test_patch_mutates_the_object_but_not_server_owned_fields(api, http, *, tmp_path):
     def patching(heard):
         operations = [
             {"op": "add", "path": "/data/by", "value": "hook"},
@@ -113,7 +113,7 @@ async def test_a_patch_changes_the_object_and_what_is_only_the_servers_stays(api
 
 
 @scene("with_rest", http=LoopbackHttp())
-async def test_a_patch_that_spoils_managed_fields_leaves_them_as_they_were(api, http, *, tmp_path):
+async def test_patch_that_corrupts_managed_fields_is_reverted_with_a_warning(api, http, *, tmp_path):
     spoilt = [{"op": "replace", "path": "/metadata/managedFields/0/operation", "value": "Guess"}]
     async with https_server(tmp_path, lambda heard: answer(heard, patch=spoilt)) as server:
         await serve_as(api, server)
@@ -142,7 +142,7 @@ async def test_a_patch_that_does_not_apply_is_an_error(api, server, *, patch) ->
 
 
 @scene("hooked")
-async def test_who_writes_a_patch_is_told_where_it_does_not_fit(api, server) -> None:
+async def test_inapplicable_patch_error_names_the_missing_path(api, server) -> None:
     await configure(api, "Mutating", hook(server))
     add = {"op": "add", "path": "/metadata/labels/team", "value": "a"}
     server.answer = lambda heard: answer(heard, patch=[add])
@@ -152,7 +152,7 @@ async def test_who_writes_a_patch_is_told_where_it_does_not_fit(api, server) -> 
 
 
 @scene("hooked")
-async def test_nobody_patches_what_is_deleted(api, server) -> None:
+async def test_patch_on_a_delete_request_is_an_error(api, server) -> None:
     await api.configmaps.create(config_map())
     await configure(api, "Mutating", hook(server))
     server.answer = lambda heard: answer(heard, patch=[{"op": "add", "path": "/data", "value": {}}])
@@ -161,7 +161,7 @@ async def test_nobody_patches_what_is_deleted(api, server) -> None:
 
 
 @scene("hooked")
-async def test_each_sees_what_those_before_it_made_and_is_asked_again_if_it_wants(api, server):
+async def test_webhooks_see_earlier_mutations_and_are_reinvoked_if_needed(api, server):
     def adding(heard):
         data = heard.json["request"]["object"].get("data") or {}
         word = heard.path[1:].partition("?")[0]
@@ -183,7 +183,7 @@ async def test_each_sees_what_those_before_it_made_and_is_asked_again_if_it_want
 
 
 @scene("hooked")
-async def test_built_in_defaults_are_given_to_what_a_webhook_adds(api, server):
+async def test_defaults_are_applied_to_fields_that_a_webhook_adds(api, server):
     def adding(heard):
         pod = heard.json["request"]["object"]
         if len(pod["spec"]["containers"]) > 1:
@@ -203,7 +203,7 @@ async def test_built_in_defaults_are_given_to_what_a_webhook_adds(api, server):
 
 
 @scene("hooked")
-async def test_failure_policy_decides_about_those_that_fail(api, server) -> None:
+async def test_failure_policy_decides_the_outcome_of_failed_calls(api, server) -> None:
     await configure(
         api, "Validating", hook(server, "a.example.org", failurePolicy="Ignore", timeoutSeconds=1), name="a"
     )
@@ -241,7 +241,7 @@ INVALID = [
 
 
 @scene("hooked")
-async def test_answers_that_make_no_sense_are_failures(api, server) -> None:
+async def test_invalid_webhook_responses_are_failures(api, server) -> None:
     await configure(api, "Mutating", hook(server))
     for number, (answering, said) in enumerate(INVALID):
         server.answer = answering
@@ -255,7 +255,7 @@ async def test_answers_that_make_no_sense_are_failures(api, server) -> None:
 
 
 @scene("hooked")
-async def test_an_equivalent_version_will_do_unless_exactly_one_is_wanted(api, server) -> None:
+async def test_equivalent_versions_match_unless_match_policy_is_exact(api, server) -> None:
     rule = {**RULE, "apiGroups": ["events.k8s.io"], "resources": ["events"], "operations": ["CREATE"]}
     exact = hook(server, "e.example.org", path="/exact", rules=[rule], matchPolicy="Exact")
     await configure(api, "Validating", hook(server, rules=[rule]), exact)
@@ -307,7 +307,7 @@ async def test_subresources_have_rules_of_their_own(api, server) -> None:
 
 
 @scene("hooked")
-async def test_of_a_status_a_webhook_changes_the_status_only(api, server) -> None:
+async def test_webhook_on_a_status_update_can_mutate_only_the_status(api, server) -> None:
     add = [
         {"op": "add", "path": "/status/observedGeneration", "value": 5},
         {"op": "add", "path": "/spec/replicas", "value": 7},
@@ -379,7 +379,7 @@ async def test_custom_resources_are_mutated_pruned_and_refused(api, server):
 
 
 @scene("with_rest", http=LoopbackHttp())
-async def test_connections_to_pods_can_be_refused(api, http, *, tmp_path):
+async def test_webhook_can_deny_pod_connect_requests(api, http, *, tmp_path):
     async with https_server(tmp_path, lambda heard: answer(heard, False)) as server:
         await serve_as(api, server)
         rule = {**RULE, "operations": ["CONNECT"], "resources": ["pods/exec"]}
@@ -399,7 +399,7 @@ async def test_connections_to_pods_can_be_refused(api, http, *, tmp_path):
 
 
 @scene("hooked")
-async def test_validating_webhooks_are_asked_all_at_once_and_the_first_refusal_counts(api, server) -> None:
+async def test_validating_webhooks_run_in_parallel_and_the_first_denial_wins(api, server) -> None:
     waiting = asyncio.Barrier(3)
 
     async def together(heard):
@@ -414,7 +414,7 @@ async def test_validating_webhooks_are_asked_all_at_once_and_the_first_refusal_c
 
 
 @scene("hooked")
-async def test_no_webhook_can_keep_its_own_configuration(api, server) -> None:
+async def test_webhook_cannot_block_deletion_of_its_own_configuration(api, server) -> None:
     server.answer = lambda heard: answer(heard, False)
     rule = {**RULE, "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*/*"]}
     await configure(api, "Validating", hook(server, rules=[rule]))
@@ -447,7 +447,7 @@ async def test_match_conditions_that_fail_are_failures(api, server) -> None:
 
 
 @scene("hooked")
-async def test_match_conditions_may_ask_what_somebody_may_do(api, server) -> None:
+async def test_match_conditions_can_use_the_authorizer(api, server) -> None:
     asks = "!authorizer.group('').resource('secrets').namespace('default').check('list').allowed()"
     await configure(api, "Validating", hook(server, matchConditions=[{"name": "a", "expression": asks}]))
     await api.configmaps.create(config_map())

@@ -52,7 +52,7 @@ GOOD = {
         (GOOD, []),
     ],
 )
-def test_embedded_resources_are_objects(given, wanted):
+def test_embedded_resources_need_valid_type_and_object_metadata(given, wanted):
     node = parse(ROOT)
     for spec, path in (
         ({"one": given}, "one"),
@@ -65,7 +65,7 @@ def test_embedded_resources_are_objects(given, wanted):
         assert embedded.validate({"spec": spec}, node, {"spec": {"one": given}}) == []  # as it was
 
 
-def test_defaults_have_no_unknown_metadata_either():
+def test_embedded_resource_default_may_not_have_unknown_metadata():
     def complaints(**odd):
         wrong = {**EMBEDDED, "default": {**GOOD, "metadata": {"name": "a", **odd}}}
         schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": wrong}}}
@@ -77,7 +77,7 @@ def test_defaults_have_no_unknown_metadata_either():
 
 
 @scene("with_api")
-async def test_embedded_metadata_is_decoded_as_all_metadata(api) -> None:
+async def test_embedded_metadata_is_decoded_like_top_level_metadata(api) -> None:
     await established(api, definition(versions=[version(schema={"openAPIV3Schema": ROOT}, subresources=None)]))
     tabs = cron_tabs(api)
     one = {"apiVersion": f"{GROUP}/v1", "kind": "CronTab", "metadata": {"name": "a", "namespace": "default"}}

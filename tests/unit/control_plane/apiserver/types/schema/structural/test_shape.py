@@ -44,7 +44,7 @@ DEEP = {
 }
 
 
-def test_what_is_not_in_the_schema_goes_and_is_named():
+def test_unknown_fields_are_pruned_and_reported():
     obj = {
         "apiVersion": "a/v1",
         "kind": "K",
@@ -97,7 +97,7 @@ def test_what_is_not_in_the_schema_goes_and_is_named():
     }
 
 
-def test_defaults_come_in_level_by_level_and_nulls_go():
+def test_defaults_are_applied_recursively_and_nulls_are_dropped():
     obj = {"spec": {"known": None, "defaulted": None, "nullable": None, "list": [{}, {"x": "1"}], "map": {"a": {}}}}
     shape.default(obj, parse(DEEP))
     assert obj["spec"] == {
@@ -112,7 +112,7 @@ def test_defaults_come_in_level_by_level_and_nulls_go():
     assert again == obj
 
 
-def test_of_very_many_unknown_fields_the_first_in_order_are_told():
+def test_only_the_first_100_unknown_fields_are_reported_in_order():
     node = parse({"type": "object", "properties": {"spec": {"type": "object"}}})
     keys = [f"k{number:05}" for number in range(5000)]
     obj = {"spec": dict.fromkeys(reversed(keys), 1)}

@@ -87,7 +87,7 @@ CASES = {
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_what_a_schema_keeps(name):
+def test_preserve_unknown_fields_survive_pruning_and_defaulting(name):
     schema, given, kept, unknown = CASES[name]
     obj = {"x": copy.deepcopy(given)}
     assert shape.prune(obj, parse({**OBJECT, "properties": {"x": schema}})) == [f"x{path}" for path in unknown]
@@ -103,7 +103,7 @@ def _all_cases():
 
 
 @scene("with_api")
-async def test_what_is_kept_stays_through_every_verb_and_version(api) -> None:
+async def test_preserved_fields_survive_every_verb_and_version(api) -> None:
     fields, kept = _all_cases()
     status = {**OBJECT, "properties": {"seen": {"type": "array", **KEEP, "items": OBJECT}}}
     whole = {"openAPIV3Schema": {**OBJECT, "properties": {"spec": fields, "status": status}}}
@@ -136,7 +136,7 @@ async def test_what_is_kept_stays_through_every_verb_and_version(api) -> None:
 
 
 @scene("with_api")
-async def test_what_is_kept_can_be_applied_field_by_field(api) -> None:
+async def test_preserved_fields_are_owned_individually_by_apply(api) -> None:
     fields, kept = _all_cases()
     whole = {"openAPIV3Schema": {**OBJECT, "properties": {"spec": fields}}}
     await established(api, definition(versions=[version(schema=whole, subresources=None)]))
@@ -194,7 +194,7 @@ def _unreadable(schema, path=""):
     return found
 
 
-def test_the_older_document_has_only_what_kubectl_can_read():
+def test_openapi_v2_schema_has_only_what_kubectl_can_read():
     fields, _ = _all_cases()
     nullable = {**OBJECT, "required": ["a", "b"], "properties": {"a": {**TEXT, "nullable": True}, "b": TEXT}}
     root = {**OBJECT, "properties": {"spec": fields, "more": nullable}}
@@ -210,7 +210,7 @@ def test_the_older_document_has_only_what_kubectl_can_read():
     assert new["embedded"]["required"] == ["kind", "apiVersion"] and "metadata" in new["embedded"]["properties"]
 
 
-def test_a_root_that_preserves_everything_names_no_fields_in_the_older_document():
+def test_root_preserving_unknown_fields_has_no_properties_in_openapi_v2():
     root = {**OBJECT, **KEEP, "properties": {"spec": {**OBJECT, "properties": NAMED}}}
     assert {name for name in _published(root, old=True) if not name.startswith("x-")} == {"type"}
     assert set(_published(root, old=False)["properties"]) == {"apiVersion", "kind", "metadata", "spec"}

@@ -6,7 +6,7 @@ from argosy.control_plane.apiserver.types.schema.structural import values
 from argosy.control_plane.apiserver.types.schema.structural.structure import parse
 
 
-def test_combinations_of_schemas():
+def test_any_of_all_of_and_not_are_validated():
     def messages(schema, value):
         return [str(error) for error in values.validate(value, parse(schema), "spec")]
 
@@ -26,7 +26,7 @@ def test_combinations_of_schemas():
     ]
 
 
-def test_of_very_many_forbidden_fields_the_first_are_told():
+def test_forbidden_property_errors_are_capped():
     node = parse({"type": "object", "properties": {"spec": {"type": "object", "additionalProperties": False}}})
     found = values.validate({"spec": dict.fromkeys(map(str, range(5000)), 1)}, node)
     assert len(found) == values.MAX_ERRORS
