@@ -69,7 +69,7 @@ class Config:
     )
     audit_policy_file: str = option("", "audit.k8s.io/v1 Policy file that selects the requests to log")
     audit_log_path: str = option("", "audit log file, or - for standard output")
-    audit_log_format: str = option("audit log format; only json is supported", "json")
+    audit_log_format: str = option("json", "audit log format; only json is supported")
     audit_log_maxage: int = option(366, "days to keep old audit logs; 0: no limit")
     audit_log_maxbackup: int = option(100, "number of old audit logs to keep; 0: all")
     audit_log_maxsize: int = option(100, "size in megabytes at which the audit log is rotated; 0: never")

@@ -65,7 +65,7 @@ REPLICATION_CONTROLLER = Kind(
     dependents=Dependents.ORPHANED,
     columns=(
         columns.number("Desired", "spec", "replicas", description="Desired number of pods."),
-        columns.number("Current", "status", "replicas", description="Number of webhooks."),
+        columns.number("Current", "status", "replicas", description="Current number of pods."),
         columns.number("Ready", "status", "readyReplicas", description="Number of ready pods."),
         AGE_COLUMN,
         *workload.TEMPLATE_COLUMNS[:2],
