@@ -32,7 +32,10 @@ _TRIGGERS = f"{_EVENT_DRIVEN}/triggers"
 UNIT_TESTS = (
     "test_library_internals.py",
     f"{_MACHINE}/test_kubectl.py",
-    *(f"argosy/{name}" for name in ("test_extra.py", "test_pki.py", "cel", "yaml_io", "wire/http2/test_headers.py")),
+    *(
+        f"argosy/{name}"
+        for name in ("base/test_extra.py", "wire/test_pki.py", "cel", "yaml_io", "wire/http2/test_headers.py")
+    ),
     *(
         f"argosy/{name}"
         for name in ("wire/test_http.py", "wire/test_rpc.py", "cli/test_app.py", "cli/test_app_help.py")
