@@ -22,6 +22,8 @@ from tests.root import ROOT
 
 EXAMPLES = ROOT / "deploy" / "examples"
 PROVIDERS = ROOT / "tests" / "e2e" / "providers"
+BALANCING = ("test_api_only.py", "test_backup.py", "test_ci_jobs.py", "test_crash_safety.py", "test_runtimes.py")
+"""These start their own clusters but run in the first session, so that both sessions take equally long."""
 
 
 def shares(item: pytest.Item) -> bool:
@@ -30,9 +32,13 @@ def shares(item: pytest.Item) -> bool:
 
 
 def is_apart(item: pytest.Item) -> bool:
-    """Whether it is of the second session: what has clusters of its own, or needs three store members; and the
-    network, so that both take equally long."""
+    """Return whether a test belongs to the second session.
+
+    That session has the tests that start their own clusters or need three etcd members, and the network tests.
+    """
     folder, file = item.path.parent.name, item.path.name
+    if file in BALANCING:
+        return False
     return not shares(item) or (folder in ("cluster", "faults", "network") and file != "test_docs.py")
 
 
