@@ -254,7 +254,8 @@ ALL = [
         restore=["chaos heal"],
         observe=faults,
     ),
-    resizing("store add", ["store remove etcd-2"]),
+    # cluster.json lists the members only after their first change, so make one before the state is recorded.
+    resizing("store add", ["store remove etcd-2"], prepare=["store add", "store remove etcd-2"]),
     resizing("store remove etcd-2", ["store add"], prepare=["store add"], restore=["store remove etcd-2"]),
     resizing("store replace etcd-2", prepare=["store add"], restore=["store remove etcd-2"]),
     resizing("up --stores 3", ["up --stores 1"], prepare=["store add", "store remove etcd-2"]),
