@@ -36,9 +36,9 @@ class Component:
     make: str
     """PROCESS, NODE or SERVICE."""
     member: str = ""
-    """The LAN member that it runs in, or empty if it uses the host's network."""
+    """The network namespace on the cluster's LAN that the component runs in, or empty for the host's network."""
     own: bool = False
-    """Whether it is an Argosy process, whose clock and disk can be faulted."""
+    """Whether the component is Argosy's own code, so that its clock and disk faults can be simulated."""
 
     @property
     def node(self) -> str:
@@ -94,7 +94,7 @@ class LocalCluster:
         return tuple(self.component(target).name for target in targets)
 
     def members(self) -> list[str]:
-        """Return the LAN members in a fixed order: etcd members, control-plane groups, nodes."""
+        """Return the names of the hosts on the cluster's LAN: etcd members, control-plane groups, then nodes."""
         return list(dict.fromkeys(item.member for item in self.components.values() if item.member))
 
     def member(self, name: str) -> str:

@@ -36,7 +36,7 @@ class DelayLine:
         self.held_bytes += len(frame)
 
     def pop_due(self, now_s: float) -> Iterator[bytes]:
-        """Remove and yield the frames that are due."""
+        """Remove and yield the frames whose delay has elapsed."""
         while self._frames and self._frames[0][0] <= now_s:
             _, frame = self._frames.popleft()
             self.held_bytes -= len(frame)

@@ -70,7 +70,7 @@ def open_cable(name: str) -> socket.socket:
 
 
 class Relay:
-    """Both directions of one link."""
+    """Copies Ethernet frames between a veth and a TAP device in both directions, adding latency."""
 
     def __init__(self, config: Config, host: Host, port: int, cable: socket.socket) -> None:
         self._clock = host.clock

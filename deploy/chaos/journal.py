@@ -61,13 +61,13 @@ def check_settled(layout: Layout) -> None:
 
 
 def settle(layout: Layout, fault: Fault) -> None:
-    """Record that a fault which `add` has recorded is no longer being injected."""
+    """Remove the marker that says the fault is still being injected."""
     with contextlib.suppress(FileNotFoundError):
         os.unlink(_injecting(layout, fault))
 
 
 def add(layout: Layout, fault: Fault) -> Fault:
-    """Record a new fault as being injected, until `settle`, and return it with its ID."""
+    """Record a new fault, mark it as being injected, and return it with its assigned ID."""
     numbers = [int(os.path.basename(path).partition(".")[0]) for path in _files(layout)]
     fault = replace(fault, id=str(max(numbers, default=0) + 1))
     Path(_injecting(layout, fault)).touch()

@@ -28,7 +28,7 @@ class LostFrames:
 
 @dataclass(frozen=True)
 class Wires:
-    """The cuts and losses to apply to a LAN's links."""
+    """The partitions and packet loss to apply to a LAN's links."""
 
     cuts: frozenset[tuple[str, str]] = frozenset()
     """The (source, target) pairs whose frames are all dropped."""

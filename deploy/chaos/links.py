@@ -31,7 +31,7 @@ LEAST_BURST_BYTES: Final = 64 << 10
 
 @dataclass(frozen=True)
 class Way:
-    """One direction of a member's link."""
+    """The delay and rate limit for one direction of a network link."""
 
     delay_ms: float = 0.0
     jitter_ms: float = 0.0
@@ -48,7 +48,7 @@ class Shape:
 
 
 def wires_of(faults: Iterable[Fault]) -> Wires:
-    """Compute the cuts and losses for these faults, whose settings name LAN members."""
+    """Compute the partitions and packet loss between LAN hosts that these faults call for."""
     cuts: set[tuple[str, str]] = set()
     losses: list[LostFrames] = []
     for fault in faults:

@@ -28,7 +28,9 @@ def line(fault: Fault, state: str) -> Line:
 
 
 def tell(layout: Layout, fault: Fault, state: str) -> None:
-    """Record that a fault is `begun`, `healed` or `struck`. Errors are ignored so that they cannot block healing."""
+    """Add a fault's new state (`begun`, `healed` or `struck`) to the cluster's recording. Errors are ignored so that
+    they cannot block healing.
+    """
     with contextlib.suppress(RecordingError, OSError):
         if folder.in_force(layout.recording) is not None:
             switch.call(layout.recording, folder.MACHINE, encode(line(fault, state)), TELL_S)

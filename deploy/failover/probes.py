@@ -60,7 +60,7 @@ class Probes:
         return address in self._tried and address not in self.serving.api
 
     async def looked(self) -> Serving:
-        """Wait for a result newer than the last call's and return it. Supports only one caller."""
+        """Wait for the next round of probes and return the backends that are up. Supports only one caller."""
         await self._looked.wait()
         self._looked.clear()
         return self.serving

@@ -36,7 +36,9 @@ class Entry:
 
     @property
     def version(self) -> str:
-        """Identify the entry in a node's checkpoint. The number alone is reused after a load that failed."""
+        """The value that identifies this entry in a node's checkpoint. It includes the archive, because a failed
+        load's number is reused.
+        """
         return f"{self.number}:{self.archive}"
 
 

@@ -34,7 +34,7 @@ POLL_S: Final = 0.1
 
 
 class JoinError(UserError):
-    """This machine cannot join; the message says why, and what helps."""
+    """This machine cannot join the cluster. The message says why and what to do."""
 
 
 @dataclass(frozen=True)

@@ -23,7 +23,7 @@ NAME: Final = "cluster-info"
 RBAC: Final = "rbac.authorization.k8s.io"
 
 Resource = tuple[str, str, str, JsonObject]
-"""Group, version, plural and the object."""
+"""An API object with its resource, as (group, version, plural, object)."""
 
 
 class InfoError(UserError):

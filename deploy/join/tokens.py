@@ -77,7 +77,9 @@ def parse(text: str) -> JoinToken:
 
 
 def pin_of(authority: bytes) -> str:
-    """Return the pin of a CA certificate in PEM."""
+    """Return the hex SHA-256 of a PEM CA certificate's public key, which a join token carries to identify the
+    cluster.
+    """
     from argosy.wire import pki
 
     return pki.fingerprint(authority).removeprefix("sha256:")

@@ -17,7 +17,9 @@ _SETTINGS: Final = {1: ("cpu.shares", 1024, 262_144), 2: ("cpu.weight", 100, 10_
 
 
 def update(root: str, version: int) -> None:
-    """Set the weights of `root` and its clusters by their nodes. Ignore a missing CPU controller."""
+    """Set the CPU weights of `root` and its cluster cgroups in proportion to their node counts. Ignore a missing CPU
+    controller.
+    """
     name, default, most = _SETTINGS[version]
     with contextlib.suppress(FileNotFoundError), contextlib.ExitStack() as stack:
         fd = os.open(root, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)

@@ -1,8 +1,7 @@
-"""Stretches the time limits of a start when `--wait` asks for more time.
-
-Each limit on the way of a start has a default that suits an ordinary machine, and passes it through `step_s` or
-`attempt_s` when it is used. The setting holds for the whole process, because the limits are spread over every layer
-and over several threads. A command hands it on to the supervisor, by a flag and with each request.
+"""Extends the timeouts of cluster startup when `--wait` requests more time.
+Each startup timeout has a default that suits an ordinary machine, and goes through `step_s` or `attempt_s` when it is
+used. The setting is process-wide, because the timeouts are spread over every layer and several threads. A command
+passes it to the supervisor in a flag and with each request.
 """
 
 from __future__ import annotations
@@ -18,12 +17,12 @@ _wait_s = 0.0
 
 
 def wait_s() -> float:
-    """Return the `--wait` that is in force, or 0 if the defaults are."""
+    """Return the current `--wait` value, or 0 if the default timeouts apply."""
     return _wait_s
 
 
 def extend(asked_s: float) -> None:
-    """Put this `--wait` in force, unless it is shorter than the default or than the one in force."""
+    """Set the process-wide `--wait` value, unless it is shorter than the default or the current value."""
     global _wait_s  # noqa: PLW0603
     if asked_s >= DEFAULT_WAIT_S:
         _wait_s = max(_wait_s, asked_s)
@@ -31,7 +30,7 @@ def extend(asked_s: float) -> None:
 
 @contextlib.contextmanager
 def extended(asked_s: float) -> Iterator[None]:
-    """Put this `--wait` in force until the block ends."""
+    """Extend the startup timeouts to this `--wait` value until the block ends."""
     global _wait_s  # noqa: PLW0603
     before_s = _wait_s
     extend(asked_s)
@@ -42,10 +41,12 @@ def extended(asked_s: float) -> Iterator[None]:
 
 
 def step_s(default_s: float) -> float:
-    """Return the limit of a step whose timeout fails the start: it may take all of `--wait`."""
+    """Return the timeout for a step that startup cannot do without: `default_s`, or `--wait` if that is longer."""
     return max(default_s, _wait_s)
 
 
 def attempt_s(default_s: float) -> float:
-    """Return the limit of an attempt that is retried or may fail: it grows in proportion, so that retries remain."""
+    """Return the timeout for one attempt that may fail or be retried: `default_s` scaled in proportion to `--wait`,
+    which leaves time for retries.
+    """
     return default_s * max(1.0, _wait_s / DEFAULT_WAIT_S)

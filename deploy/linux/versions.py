@@ -1,4 +1,4 @@
-"""Asks the machine's programs for their versions, once for each installed file."""
+"""Queries the versions of installed programs, caching the result until a program's file changes."""
 
 from __future__ import annotations
 
@@ -35,5 +35,5 @@ def _ask(path: str, _identity: tuple[int, int]) -> Version:
 
 
 def text(version: Version) -> str:
-    """Return a version as people write it."""
+    """Format a version as dotted numbers, such as `1.7.2`."""
     return ".".join(map(str, version)) or "of unknown version"

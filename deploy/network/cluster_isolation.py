@@ -24,7 +24,9 @@ PROTOCOL: Final = 183
 
 
 class ClusterIsolation:
-    """Maintains the routes until `run` is cancelled. They disappear with the LAN's namespace."""
+    """Maintains unreachable routes to other clusters' LANs until `run` is cancelled. They disappear with the LAN's
+    namespace.
+    """
 
     def __init__(self, layout: Layout, lan: str, *, ipv6: bool = False) -> None:
         """Take the cluster's own CIDR as `lan`. Without `ipv6`, the LAN forwards no IPv6 to block."""

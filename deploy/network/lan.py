@@ -1,5 +1,4 @@
-"""A cluster's private LAN: a bridge in its own namespace, and a namespace with a veth ("cable") per member.
-
+"""A cluster's private LAN: a bridge in its own namespace, and a namespace with a veth per member.
 Members are etcd members, control-plane groups and nodes. The host's network only gets a link into the LAN
 (`argosy.deploy.network.machine_link`), so deleting the namespaces removes everything. All operations are idempotent:
 complete namespaces are kept, as processes run in them, and incomplete ones are recreated.
@@ -74,7 +73,7 @@ table {family} argosy {{
 
 
 class Lan:
-    """The namespaces of one cluster."""
+    """Creates and deletes the network namespaces, bridge and routes of one cluster's private LAN."""
 
     def __init__(
         self,

@@ -26,7 +26,7 @@ Port = tuple[str, int, str]
 """Protocol, number and purpose."""
 VXLAN: Final[Port] = ("udp", tunnel.PORT, "VXLAN")
 MAX_TUNNEL_ENDS: Final = 20
-"""Bounds the work and the message in a large cluster."""
+"""The most VXLAN peers to check, which bounds the work and the message in a large cluster."""
 
 
 def applies_to(config: ClusterConfig) -> bool:

@@ -59,7 +59,9 @@ _LAN_LOCAL, _MACHINE_LOCAL = "fe80::1", "fe80::2"
 
 
 def device(layout: Layout) -> str:
-    """Return the name of the host's end, hashed if over 15 characters. Its alias holds the full name."""
+    """Return the name of the host's end of the veth to the cluster's LAN, hashed if over 15 characters. The device's
+    alias holds the full name.
+    """
     name = f"argosy-{layout.name}"
     return name if len(name) <= 15 else "argosy-" + hashlib.sha256(layout.name.encode()).hexdigest()[:8]
 

@@ -125,8 +125,8 @@ class MachineNetwork:
         return []
 
     def set_pod_routes(self, routes: dict[str, str]) -> None:
-        """Route pod CIDRs to node addresses for the API server, except for local nodes and those behind the
-        tunnel.
+        """Route pod CIDRs to node addresses so that the API server reaches pods. Local nodes and nodes behind the
+        VXLAN tunnel are skipped.
         """
         with open(f"{self._marks}/routes", "w", encoding="ascii"):
             pass

@@ -22,7 +22,7 @@ class Network(Protocol):
     """A cluster's network. All methods are idempotent, and may raise CommandError or OSError."""
 
     def ensure(self, members: Sequence[NetworkMember]) -> None:
-        """Create whatever is missing for these members."""
+        """Create the namespaces, links and settings that these etcd members, control planes and nodes still lack."""
 
     def remove_member(self, name: str) -> None:
         """Remove one member's part of the network."""

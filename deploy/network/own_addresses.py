@@ -28,8 +28,8 @@ def known(given: str, flag: str, towards: str = "", family: str = IPV4) -> tuple
 
 
 def placed(config: ClusterConfig, addresses: Sequence[str], flag: str, *, are_given: bool) -> ClusterConfig:
-    """Return the configuration with these addresses, taking a missing family's from the same link.
-
+    """Return the configuration with these host addresses. If one of the cluster's IP families is missing, use an
+    address from the same network interface.
     Raises NoAddress or CommandError.
     """
     for address in addresses:

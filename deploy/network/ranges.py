@@ -27,7 +27,7 @@ CANDIDATES: Final = (
 LEAST_BITS: Final = 8
 """Routes with shorter prefixes, such as a VPN's `0.0.0.0/1`, are default routes and do not count as conflicts."""
 LEAST_BITS_IPV6: Final = 16
-"""The same limit for IPv6, so that a route for all of `fc00::/7` is no conflict."""
+"""IPv6 routes with shorter prefixes, such as `fc00::/7`, do not count as conflicts."""
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 

@@ -61,7 +61,7 @@ class _Pull:
 
 
 class RegistryGateway:
-    """Serves the gateway in each node of one cluster."""
+    """Forwards image pulls from each node's loopback to a registry on the node or on the host."""
 
     def __init__(self, cluster: str, key: str, port: int = REGISTRY_GATEWAY_PORT) -> None:
         self._key, self._port = key, port

@@ -54,7 +54,7 @@ class _Outer(asyncio.DatagramProtocol):
 
 
 class Datagrams(asyncio.DatagramProtocol):
-    """The listening socket to which clients send."""
+    """Receives clients' UDP datagrams and forwards them to the target through one socket per client."""
 
     def __init__(self, target: Target, addresses: Addresses) -> None:
         self._target = target

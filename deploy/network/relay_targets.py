@@ -24,7 +24,7 @@ ANY_NODE: Final = "@"
 
 
 class Wired(asyncio.Protocol):
-    """A protocol that knows its transport."""
+    """An asyncio protocol that stores its transport when it is connected."""
 
     def __init__(self) -> None:
         self.transport: asyncio.Transport | None = None
@@ -77,7 +77,7 @@ class Addresses:
         self._answered[host] = address
 
     def failed(self, host: str, address: str) -> None:
-        """Prefer the next address from now on."""
+        """Record that `address` did not respond, so that the host's next address is tried first from now on."""
         found = self.of(host)
         if len(found) > 1 and address in found:
             self._answered[host] = found[(found.index(address) + 1) % len(found)]

@@ -133,7 +133,9 @@ def mount_disk(path: str, own: str, target: str) -> None:
 
 
 def cover(spec: Spec, kept: str, root: str) -> None:
-    """Mount the directories of `covers` on existing mount points under `root`, keeping writes in `kept`."""
+    """Mount the node's private directories (`covers` in the spec) on existing mount points under `root`, keeping
+    their writes in `kept`.
+    """
     for path, first in spec.get("covers", ()):
         own = f"{kept}/covers/{path.strip('/').replace('/', '-')}"
         os.makedirs(own, exist_ok=True)

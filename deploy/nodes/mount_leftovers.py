@@ -15,7 +15,9 @@ from argosy.deploy.spec.layout import Layout
 
 
 def remove(layout: Layout) -> None:
-    """Remove the empty mount points, or hand them to another node on the host, which would lose its mounts."""
+    """Remove the empty mount points that the cluster's nodes created. If another cluster has a node on this host, add
+    them to its record instead, because removing them would break its mounts.
+    """
     made = [path for note in _notes(layout) for path in _read(note)]
     others = [note for name in cluster.clusters() if name != layout.name for note in _notes(Layout(name))]
     if others:

@@ -41,7 +41,7 @@ MANIFESTS_IN_NODE: Final = "/etc/kubernetes/manifests"
 OWN_PKI: Final = "/var/lib/kubelet/pki"
 LOGS_IN_NODE: Final = "/var/log/argosy"
 NETWORK_PROBLEM_FILE: Final = ("--network-problem-file", "/run/argosy/network-problem")
-"""The proxy writes this file and the kubelet reads it."""
+"""The flag for the file in which the proxy reports a network problem to the kubelet."""
 CONTROLS_IN_NODE: Final = "/run/argosy/controls"
 SERVICES_FILE: Final = "/etc/argosy/services.json"
 SANDBOX_CHECK_FILE: Final = "/run/argosy/sandbox-check.json"

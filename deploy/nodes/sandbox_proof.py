@@ -22,7 +22,7 @@ POLL_S: Final = 0.02
 
 
 class NoSandbox(UserError):
-    """A node starts no pod; the message says why and what to do."""
+    """A node cannot start a pod sandbox. The message says why and what to do."""
 
 
 async def wait(layout: Layout, names: Sequence[str], pids: Callable[[], Mapping[str, int]], timeout_s: float) -> None:
@@ -52,7 +52,9 @@ async def wait(layout: Layout, names: Sequence[str], pids: Callable[[], Mapping[
 
 
 def outcome(root: str) -> dict[str, Any] | None:
-    """Return what the kubelet of the node with this root has found, or None if it has no outcome yet."""
+    """Return the result of the kubelet's sandbox check on the node with this root directory, or None if there is none
+    yet.
+    """
     with contextlib.suppress(OSError, ValueError):
         found: dict[str, Any] = json.loads(Path(root + node.SANDBOX_CHECK_FILE).read_bytes())
         return found

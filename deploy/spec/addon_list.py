@@ -19,7 +19,7 @@ from argosy.objects import snapshots, storage
 from argosy.objects.endpoint_slice import INGRESS_SLICES
 
 Reference = tuple[str, str, str, str, str]
-"""(group, version, plural, name, namespace)"""
+"""Identifies an API object as (group, version, plural, name, namespace)."""
 
 
 class Switch(Protocol):
@@ -94,7 +94,9 @@ class Addon:
     """The finalizers that it sets, which nothing would remove once it is gone."""
 
     def is_added(self, config: ClusterConfig) -> bool:
-        """Return whether the add-on is enabled. Without a full control plane here, not even the defaults are."""
+        """Return whether the add-on is enabled. None is on an API-only cluster or on a machine without a control
+        plane.
+        """
         return config.has_control_plane and not config.api_only and self.switch.is_on(config)
 
 

@@ -22,7 +22,7 @@ from argosy.objects.endpoint_slice import (
 from argosy.objects.types import JsonObject
 
 Resource = tuple[str, str, str, JsonObject]
-"""(group, version, plural, object)"""
+"""An API object with its resource, as (group, version, plural, object)."""
 NAMESPACE: Final = "kube-system"
 METRICS_SERVICE: Final = "argosy-metrics"
 """The Service that the API servers look for (`control_plane.apiserver.aggregation.stand_ins`). Its name leaves the
@@ -55,7 +55,9 @@ def is_own(obj: JsonObject) -> bool:
 
 
 def is_older_metrics(obj: JsonObject, authority: str) -> bool:
-    """Return whether an object in OLDER_METRICS is Argosy's own, and not a user's replacement."""
+    """Return whether a metrics object in `OLDER_METRICS` was created by an earlier Argosy release, and is not a
+    user's replacement.
+    """
     spec = obj.get("spec") or {}
     if obj["kind"] == "APIService":
         return bool(spec.get("caBundle") == base64.b64encode(authority.encode()).decode())

@@ -250,12 +250,12 @@ class ClusterConfig:
 
     @property
     def serves_externalgrpc(self) -> bool:
-        """Whether its node groups are left to upstream's cluster autoscaler."""
+        """Whether the cluster's node groups are served over gRPC for upstream's cluster autoscaler to scale."""
         return any("--serve-externalgrpc" in flags for flags in self.flags.values())
 
     @property
     def has_control_plane(self) -> bool:
-        """Whether the control plane is here; otherwise this machine is a node of one elsewhere."""
+        """Whether this machine runs a control plane. If not, it is a node of a remote one."""
         return self.apiservers > 0
 
     @property

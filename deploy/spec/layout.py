@@ -52,7 +52,7 @@ AGENT_PORT: Final = 10250
 CONTROLLERS_PORT: Final = 10257
 EXTERNALGRPC_PORT: Final = 8086
 SCHEDULER_PORT: Final = 10259
-"""The scheduler's port for health and metrics, like CONTROLLERS_PORT for the controller manager."""
+"""The scheduler's port for health checks and metrics."""
 DNS_PORT: Final = 53
 DNS_METRICS_PORT: Final = 9153
 LOCAL_REGISTRY_PORT: Final = 5001
@@ -64,7 +64,7 @@ REGISTRY_KEY_HEADER: Final = "Argosy-Registry-Key"
 MAX_MEMBERS: Final = 250
 """The limit on each of etcd members, API servers and nodes, whose number is the last byte of their address."""
 MAX_SEGMENTS: Final = 9
-"""The limit on segments. The second uses 10.77.8.0/24, and the last 10.77.15.0/24."""
+"""The maximum number of subnets on a LAN. The second uses 10.77.8.0/24, and the last 10.77.15.0/24."""
 FIRST_HOLLOW_IP: Final = "10.77.16.1"
 HOLLOW_RANGE: Final = "10.77.16.0/20"
 MAX_HOLLOW_NODES: Final = 3500

@@ -14,7 +14,7 @@ from argosy.objects import durations
 
 FLAG: Final = "--shutdown-grace-period"
 GRACE: Final = "30s"
-"""The default for the flag."""
+"""The kubelet's shutdown grace period, unless the user sets one."""
 KILL_S: Final = 10.0
 """The time to kill and report pods that outlast the grace period."""
 SERVICES_S: Final = 8.0

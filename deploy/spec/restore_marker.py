@@ -50,7 +50,9 @@ def write(layout: Layout, marker: Marker) -> None:
 
 @contextlib.contextmanager
 def running(layout: Layout) -> Iterator[None]:
-    """Tell other code, in this process too, that the marker's `restore` is running. Raises OSError."""
+    """Lock the state directory during the block, which shows other code, in this process too, that a restore is
+    running. Raises OSError.
+    """
     with open_files.opened(layout.state, os.O_RDONLY) as directory:
         fcntl.flock(directory, fcntl.LOCK_EX)
         try:
@@ -70,7 +72,9 @@ def abandoned(layout: Layout) -> Marker | None:
 
 
 def dismiss(layout: Layout) -> None:
-    """Remove the marker of an interrupted `restore` whose start another command is taking over. Raises OSError."""
+    """Remove the marker of an interrupted restore that had written all files, because another command now starts the
+    cluster. Raises OSError.
+    """
     marker = abandoned(layout)
     if marker is not None and marker.has_all_files:
         atomic_file.remove(path(layout))

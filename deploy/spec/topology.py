@@ -60,7 +60,7 @@ class NetworkMember:
 
     name: str
     ip: str
-    """Its address, always IPv4 on a LAN. In an IPv6 cluster, the member also has the `twin` of it."""
+    """The member's address, always IPv4 on a LAN. In an IPv6 cluster, it also has the matching IPv6 address."""
     is_node: bool = False
     further_ips: tuple[str, ...] = ()
     """Additional addresses and CIDRs that belong to it."""

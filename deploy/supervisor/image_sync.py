@@ -30,7 +30,7 @@ log = logs.get("deploy.image_sync")
 
 
 class ImageSync:
-    """Runs one task for each running node."""
+    """Keeps each running node's images in sync with the catalog, with one task per node."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout

@@ -44,7 +44,7 @@ class LocalNodeGroups:
         units: dict[str, Unit],
         reload: Callable[[], Awaitable[None]],
     ) -> None:
-        """Take the supervisor's `units`, and its `reload`, which starts and removes nodes to match the
+        """Take the supervisor's `units` and its `reload` callback, which starts and removes nodes to match the
         configuration.
         """
         self._layout = layout

@@ -27,7 +27,7 @@ from argosy.deploy.supervisor import adoption
 
 START: Final = (sys.executable, "-P", "-m", "argosy.cli", "start", "--wait", "2m", "--name")
 RETRY_PAUSES_S: Final = (5.0, 30.0, 120.0)
-"""Before each further `argosy start`, while the supervisor runs but the cluster has not become ready."""
+"""The delay before each retry of `argosy start`, while the supervisor runs but the cluster is not ready."""
 INTERRUPTED_START_S: Final = 20.0
 POLL_S: Final = 0.1
 
@@ -42,7 +42,7 @@ class Service:
         self._notify_socket = notify_socket
 
     def run(self) -> int:
-        """Keep the cluster until its supervisor exits or systemd stops the unit, and return the exit code."""
+        """Run the cluster until its supervisor exits or systemd stops the unit, and return the exit code."""
         # This makes a supervisor that `argosy start` leaves behind our child, so that its exit code is known.
         children.become_subreaper()
         try:

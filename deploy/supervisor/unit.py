@@ -41,13 +41,13 @@ class Hooks:
     """The callbacks that differ between a process and a node."""
 
     start: Callable[[], Awaitable[Running]]
-    """Starts it. After any exception, the start is retried with backoff."""
+    """Starts the process or node. After any exception, the start is retried with backoff."""
     ended: Callable[[], Awaitable[None]]
-    """Called after it exits, before any restart."""
+    """Called after the process or node exits, before any restart."""
     held: Callable[[], bool] = lambda: False
-    """Returns whether a fault is keeping it down."""
+    """Returns whether an injected fault is keeping the process or node down."""
     killed: Callable[[], object] = lambda: None
-    """Called after SIGKILL, in case the signal alone does not end it."""
+    """Called after SIGKILL, to kill whatever the signal alone does not."""
 
 
 class Unit:
@@ -62,7 +62,7 @@ class Unit:
         self.restarts = 0
         """The restart count. It is never reset, so a poller can detect a restart between two polls."""
         self.exit = ""
-        """How it last exited, or why it failed to start."""
+        """How the process last exited, or why it failed to start."""
         self.started_s = 0.0
         self._hooks = hooks
         self._changed = changed
@@ -87,7 +87,7 @@ class Unit:
             self._signal(self.running, number)
 
     async def stop(self, number: signal.Signals, grace_s: float) -> None:
-        """Stop it permanently by sending the signal, followed by SIGKILL after `grace_s`."""
+        """Stop the process permanently by sending the signal, followed by SIGKILL after `grace_s`."""
         self._wanted = False
         self._stop_signal = number
         if self._task is None:
@@ -110,7 +110,7 @@ class Unit:
             self._hooks.killed()
 
     async def _keep(self) -> None:
-        """Restart it whenever it is down. If this fails, the next call resumes with the running process."""
+        """Restart the process whenever it is down. If this fails, the next call resumes with the running process."""
         loop = asyncio.get_running_loop()
         try:
             while self._wanted or self.running is not None:

@@ -144,8 +144,8 @@ class Admission:
             self._introduce(peer)
 
     def mark(self) -> None:
-        """Create a new mark if one is due. Call this periodically.
-
+        """Create a new mark (a token by which peers detect a stale copy of the data directory) if one is due. Call
+        this periodically.
         Only a member that takes part in Raft creates marks, so an older copy can never catch up on the marks it
         lacks.
         """

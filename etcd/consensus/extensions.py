@@ -14,7 +14,9 @@ QUESTION: Final = "extensions"
 
 
 async def require(names: Iterable[str], ask: Callable[[str], Awaitable[int]]) -> None:
-    """Probe all the named members. Raises a StoreError that names the first one that does not confirm support."""
+    """Check that all the named members support the newer command kinds. Raises a StoreError that names the first one
+    that does not confirm this.
+    """
     others = list(names)
     found = await asyncio.gather(*map(ask, others), return_exceptions=True)
     for name, answer in zip(others, found, strict=True):

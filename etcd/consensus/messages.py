@@ -67,7 +67,7 @@ class Find(Message, tag="find"):
 
 
 class Found(Message, tag="found"):
-    """The response to Find, after which the connection is closed."""
+    """The identity of a newly added member, sent in response to `Find`. The connection is then closed."""
 
     error: str
     cluster_id: int = 0
@@ -176,7 +176,7 @@ class Reconfigure(Message, tag="change"):
 
 
 class Reconfigured(Message, tag="changed"):
-    """The response to Reconfigure: the index at which the change was applied, or an error code and message."""
+    """The response to `Reconfigure`: the index at which the change was applied, or an error code and message."""
 
     number: int
     index: int

@@ -27,7 +27,9 @@ PATIENCE_S = 0.002
 
 
 class Rounds:
-    """Shares rounds of work among callers. Each gets the result of a round that began after it called `join`."""
+    """Lets concurrent reads share ReadIndex rounds. Each gets the result of a round that began after it called
+    `join`.
+    """
 
     def __init__(self, begin: Callable[[], None]) -> None:
         """`begin` starts a round. The owner calls `end` when the round is over."""

@@ -28,7 +28,7 @@ from argosy.etcd.state.members import ADD, PROMOTE, REMOVE, MemberChange
 log = logs.get("etcd.reconfiguration")
 
 TIMEOUT_S: Final = 7.0
-"""The same timeout as for other commands."""
+"""The timeout for a membership change, which is the same as for other commands."""
 HEALTHY_S: Final = 5.0
 """How long a link must have been up for its peer to count as healthy: etcd's HealthInterval."""
 RETRY_S: Final = 0.02

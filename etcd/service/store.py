@@ -64,7 +64,9 @@ class PeerMetrics(Protocol):
 
 
 class Store(Protocol):
-    """The state machine, with safe ways to read and change it. See argosy.etcd.member and argosy.etcd.local."""
+    """What the gRPC services need from an etcd member: its state machine, and safe ways to read and change it.
+    Implemented in argosy.etcd.member and argosy.etcd.local.
+    """
 
     @property
     def machine(self) -> Machine: ...

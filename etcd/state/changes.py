@@ -52,7 +52,7 @@ class Block:
 
 
 class Changes:
-    """The sequence of changes. It holds those with `start <= number < end`."""
+    """The sequence of all key changes since the compacted revision. It holds those with `start <= number < end`."""
 
     def __init__(self, recent_bytes: int = RECENT_BYTES) -> None:
         self.start = 0

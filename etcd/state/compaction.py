@@ -30,7 +30,9 @@ def check_compaction(history: History, revision: int) -> None:
 
 
 class Dropper:
-    """Runs `History.drop` on the event loop until nothing is left."""
+    """Frees the memory of compacted versions in small slices on the event loop, by calling `History.drop` until none
+    are left.
+    """
 
     def __init__(self, history: History) -> None:
         self._history = history
@@ -38,7 +40,7 @@ class Dropper:
         self._waiting: list[Callable[[], None]] = []
 
     def kick(self) -> None:
-        """Schedule dropping. Call this after a compaction has been applied."""
+        """Schedule the freeing of compacted versions. Call this after a compaction has been applied."""
         if not self._scheduled:
             self._scheduled = True
             asyncio.get_running_loop().call_soon(self._slice)

@@ -20,7 +20,7 @@ from argosy.pb import etcd_pb2 as pb
 MAX_TXN_OPS = 128
 KEPT_PLANS = 512
 KEPT_BYTES = 4 << 10
-"""Larger requests are not cached."""
+"""The size above which a transaction's parsed plan is not cached."""
 
 Operation = tuple[Literal["range", "put", "delete", "txn"], Any]
 """An operation's kind, with its RangeRequest, PutRequest, DeleteRangeRequest or `TxnPlan`."""

@@ -47,7 +47,7 @@ def has_made(own: Sequence[Mark], shown: Mark) -> bool:
 
 
 class Marks:
-    """The marks of one data directory."""
+    """Stores the random marks by which peers detect that a member runs on an older copy of its data directory."""
 
     def __init__(self, disk: Disk, folder: str, rng: Rng, submit: Submit) -> None:
         """Load or create the file. A new file is durable once the caller syncs `folder`.

@@ -48,4 +48,4 @@ class Restart:
                 os.kill(pid, signal.SIGTERM)
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
-        """There is nothing to undo."""
+        """Do nothing, because a restart leaves nothing to undo."""

@@ -17,7 +17,7 @@ MOST_MS: Final = 60_000.0
 
 
 class SlowDisk:
-    """Adds `sync_ms` to every sync."""
+    """Adds `sync_ms` milliseconds to every disk sync of an etcd member."""
 
     name = controls.SLOW_DISK
 

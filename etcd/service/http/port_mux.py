@@ -62,7 +62,9 @@ def _load() -> None:
 
 
 class PortMux(asyncio.Protocol):
-    """A connection whose protocol is not known yet."""
+    """Reads the first bytes of a new connection to decide whether it is gRPC or plain HTTP, and routes it
+    accordingly.
+    """
 
     def __init__(
         self, grpc: asyncio.Protocol, answerer: Answerer, http: Callable[[], Awaitable[asyncio.Protocol]]
