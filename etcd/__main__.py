@@ -67,16 +67,16 @@ def serve(config: Config, host: Host) -> int:
         log.error("refusing to start with these flags on this data directory", error=error)
         return 3
     except (WalCorrupt, SnapshotCorrupt) as error:
-        log.error("the data on disk cannot be trusted; refusing to serve", error=error)
+        log.error("the data on disk is corrupt; refusing to serve", error=error)
         return 3
     except Removed as error:
-        log.warning("this member is not started again", reason=error)
+        log.warning("this member was removed and will not start again", reason=error)
         return 0
     except DiskLost as error:
         log.error("refusing to start", error=error)
         return 5
     except UnknownCommand as error:
-        log.error("refusing to go on: a newer release wrote this data", error=error)
+        log.error("refusing to continue: a newer release wrote this data", error=error)
         return 6
     except WalFailed as error:
         log.error("stopped: the disk failed", error=error)

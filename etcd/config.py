@@ -91,7 +91,7 @@ class Config:
         for item in self.initial_cluster:
             name, equals, address = item.partition("=")
             if not name or not equals or ":" not in address or name in result:
-                raise ValueError(f"--initial-cluster: {item!r} is not name=host:port, or twice there")
+                raise ValueError(f"--initial-cluster: {item!r} is not name=host:port, or its name appears twice")
             result[name] = address_of(address)
         if self.name not in result:
             raise ValueError(f"--initial-cluster does not name this member, {self.name!r}")
@@ -100,11 +100,13 @@ class Config:
         if len(result) > 1 and self.certificate and not self.ca:
             raise ValueError("--ca is needed with more than one member: they check each other's certificates")
         if self.initial_cluster_state not in ("new", "existing"):
-            raise ValueError("--initial-cluster-state is new or existing")
+            raise ValueError("--initial-cluster-state must be new or existing")
         if self.joins and len(result) < 2:
-            raise ValueError("--initial-cluster-state existing needs the others in --initial-cluster")
+            raise ValueError("--initial-cluster-state existing needs the other members in --initial-cluster")
         if self.joins and self.initial_snapshot:
-            raise ValueError("--initial-snapshot is for a new store: a member that joins gets the data of the others")
+            raise ValueError(
+                "--initial-snapshot is only for a new cluster: a joining member gets its data from the other members"
+            )
         if not 0.01 <= self.heartbeat_interval_s <= 1.0:
             raise ValueError("--heartbeat-interval-s must lie between 0.01 and 1")
         return result
@@ -113,9 +115,9 @@ class Config:
         """Return the reason why no other member could join this single member, or "" if one could."""
         address = self.addresses()[self.name]
         if not self.listen_peer or not address:
-            return "this member was started without --listen-peer, so that nobody can join it"
+            return "this member was started without --listen-peer, so no other member can join it"
         if address.rpartition(":")[0] in ("0.0.0.0", "[::]"):  # noqa: S104  # told, not used
-            return f"others cannot dial {address}: --initial-cluster must name this member's own address"
+            return f"other members cannot connect to {address}: --initial-cluster must name this member's own address"
         if self.certificate and not self.ca:
             return "--ca is needed with more than one member: they check each other's certificates"
         return ""

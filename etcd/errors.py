@@ -146,7 +146,9 @@ def not_for_learners() -> StoreError:
 
 
 def needs_member(name: str) -> StoreError:
-    return StoreError(FAILED_PRECONDITION, f"etcdserver: member {name} must run, and know what was asked")
+    return StoreError(
+        FAILED_PRECONDITION, f"etcdserver: member {name} must be running a release that supports this request"
+    )
 
 
 def no_leader() -> StoreError:

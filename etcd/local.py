@@ -111,7 +111,7 @@ class LocalStore:
         return False
 
     async def change_members(self, change: MemberChange) -> None:
-        raise StoreError(errors.UNIMPLEMENTED, "etcdserver: the members of a store without a log cannot be changed")
+        raise StoreError(errors.UNIMPLEMENTED, "etcdserver: an in-process etcd does not support membership changes")
 
     def leader_id(self) -> int:
         return self.machine.member_id

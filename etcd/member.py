@@ -374,7 +374,7 @@ class Member:
             return self._membership.apply(data, index, term)
         except OSError as error:
             self._fail(error)
-            raise WalFailed(f"who the members are cannot be noted: {error}") from error
+            raise WalFailed(f"cannot record the membership on disk: {error}") from error
 
     def _restored(self) -> None:
         self.hub.reset()

@@ -80,7 +80,7 @@ class Chaos:
         """Cut the network between `names` and `from_` (by default everything else), or between `groups`."""
         parts = [list(group) for group in groups] or [list(names), *([list(from_)] if from_ else [])]
         if groups and (names or from_):
-            raise FaultError("either names or groups")
+            raise FaultError("pass either target names or groups, not both")
         return self._inject("partition", (), for_s, groups=parts, one_way=one_way)
 
     def loss(

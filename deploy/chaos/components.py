@@ -101,8 +101,8 @@ class LocalCluster:
         """Return the LAN member for a component or member name (`cp-1`). Raises FaultError if there is none."""
         if not self.config.is_on_lan:
             raise FaultError(
-                f"the parts of cluster {self.config.name!r} are in this machine's own network (argosy server, argosy "
-                "join), whose links Argosy does not touch; faults of links need a cluster of `argosy up`"
+                f"cluster {self.config.name!r} uses this machine's own network (argosy server, argosy join), which "
+                "Argosy does not modify; network faults need a cluster created by `argosy up`"
             )
         if name in self.members():
             return name

@@ -51,7 +51,7 @@ def begin(layout: Layout, steps: Sequence[Mapping[str, Any]]) -> None:
         try:
             inject.check(cluster, fault_of(step), step.get("for_s", 0.0))
         except (KeyError, TypeError, ValueError) as error:
-            raise FaultError(f"faults[{at}] {step['kind']}: settings lack or hold a wrong {error}") from None
+            raise FaultError(f"faults[{at}] {step['kind']}: missing or invalid setting: {error}") from None
         except FaultError as error:
             raise FaultError(f"faults[{at}] {step['kind']}: {error}") from None
     path = f"{layout.run}/{LOG}.json"
@@ -87,7 +87,7 @@ def main() -> None:
             fault = inject.inject(inject.cluster_of(layout), fault_of(step), step.get("for_s", 0.0))
             log.info("begun", fault=fault.id, kind=fault.kind, targets=",".join(fault.targets))
         except (FaultError, netns.CommandError, OSError) as error:
-            log.error("not begun", kind=step["kind"], error=error)
+            log.error("cannot inject fault", kind=step["kind"], error=error)
 
 
 if __name__ == "__main__":

@@ -52,5 +52,5 @@ def store_member(cluster: LocalCluster, target: str) -> Component:
     """Look up an etcd member. Raises FaultError if the target is anything else."""
     found = cluster.component(target)
     if found.kind not in DISKED:
-        raise FaultError(f"{target} does not keep its data by itself; store members do: etcd-1, …")
+        raise FaultError(f"{target} has no data directory of its own; choose an etcd member, such as etcd-1")
     return found

@@ -109,7 +109,7 @@ def _give(target: int, frame: bytes) -> None:
         os.write(target, frame)
     except OSError as error:
         # A full queue, or a link that is just coming up: the frame is lost, as on any link.
-        log.debug("a frame was lost", error=error)
+        log.debug("dropped a frame", error=error)
 
 
 def main() -> int:

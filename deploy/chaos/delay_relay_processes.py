@@ -60,7 +60,7 @@ def ensure(layout: Layout, member: str, flags: Mapping[str, float]) -> None:
     os.close(running.pidfd)
     if not up:
         end(layout, member)
-        raise FaultError(f"the relay that delays {member} did not come up; see {layout.log(process)}")
+        raise FaultError(f"the delay relay for {member} did not start; see {layout.log(process)}")
 
 
 def end(layout: Layout, member: str) -> None:

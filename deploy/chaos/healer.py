@@ -45,7 +45,7 @@ def main() -> int:
         for fault in inject.heal(inject.cluster_of(layout), [config.fault]):
             log.info("healed", fault=fault.id, kind=fault.kind)
     except (FaultError, netns.CommandError, cluster.ConfigError, OSError) as error:
-        log.error("not healed", fault=config.fault, error=error)
+        log.error("cannot heal fault", fault=config.fault, error=error)
         return 1
     return 0
 

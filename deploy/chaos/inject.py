@@ -33,14 +33,14 @@ log = logs.get("deploy.chaos.inject")
 def cluster_of(layout: Layout) -> LocalCluster:
     """Load the cluster. Raises FaultError without root, and ConfigError if it does not exist."""
     if os.geteuid() != 0:
-        raise FaultError("faults need root: run it with sudo")
+        raise FaultError("fault injection needs root; run the command with sudo")
     return LocalCluster.of(layout, current(layout))
 
 
 def check(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault:
     """Return the fault as it would be injected, changing nothing. Raises FaultError if it is invalid."""
     if for_s < 0 or for_s > LONGEST_S:
-        raise FaultError(f"for {for_s:g} s: up to a week")
+        raise FaultError(f"invalid duration of {for_s:g} s: must be between 0 and one week")
     until_s = real_host().clock.monotonic() + for_s if for_s else FOREVER
     cluster.check_supports_faults()
     fault = kind_of(fault.kind).check(cluster, replace(fault, until_s=until_s))
@@ -102,7 +102,7 @@ def heal(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
     """
     if not os.path.isdir(cluster.layout.chaos):
         if ids:
-            raise FaultError(f"no fault {ids[0]} is in force")
+            raise FaultError(f"fault {ids[0]} is not active")
         return []
     problems, healed = [], []
     with journal.lock(cluster.layout):
@@ -110,7 +110,7 @@ def heal(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
         for id_ in ids:
             if not any(id_ in (fault.id, *fault.targets) for fault in faults.values()):
                 there = ", ".join(faults) or "none"
-                raise FaultError(f"no fault {id_} is in force; there are: {there}")
+                raise FaultError(f"fault {id_} is not active; active faults: {there}")
         # Undo faults in reverse order of injection.
         for fault in reversed([item for item in faults.values() if not ids or {item.id, *item.targets} & {*ids}]):
             try:
@@ -128,7 +128,7 @@ def heal_leftovers(layout: Layout) -> None:
     try:
         heal(cluster_of(layout))
     except Exception as error:
-        log.warning("faults are not healed", cluster=layout.name, error=error)
+        log.warning("cannot heal faults", cluster=layout.name, error=error)
 
 
 def active(layout: Layout) -> list[Fault]:

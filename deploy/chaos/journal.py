@@ -19,7 +19,7 @@ from argosy.deploy.spec.layout import Layout
 def lock(layout: Layout) -> Iterator[None]:
     """Hold the lock for changing faults. Raises FaultError if the cluster has no run directory."""
     if not os.path.isdir(layout.run):
-        raise FaultError(f"cluster {layout.name!r} has nothing that runs")
+        raise FaultError(f"cluster {layout.name!r} is not running")
     os.makedirs(layout.chaos, mode=0o700, exist_ok=True)
     with locks.hold(f"{layout.run}/chaos.lock"):
         yield
@@ -55,7 +55,7 @@ def check_settled(layout: Layout) -> None:
     with contextlib.suppress(BlockingIOError), locks.hold(f"{layout.run}/chaos.lock", wait=False):
         for fault in unsettled(layout):
             raise FaultError(
-                f"fault {fault.id} ({fault.kind}) is only partly in force, because a command was interrupted or "
+                f"fault {fault.id} ({fault.kind}) is only partly applied, because a command was interrupted or "
                 f"failed; run that command again, or `argosy chaos heal {fault.id}{which(layout.name)}`"
             )
 

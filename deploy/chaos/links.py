@@ -127,7 +127,9 @@ def sync(cluster: LocalCluster, changed: Iterable[str]) -> None:
     try:
         netns.tool(["nsenter", f"--net={cluster.layout.namespace_path('lan')}", "--", "nft", "-f", "-"], stdin=text)
     except netns.CommandError as error:
-        raise FaultError(f"rules on links need nftables' egress hook (Linux 5.16): {error}") from None
+        raise FaultError(
+            f"cannot apply the network fault, which needs nftables' egress hook (Linux 5.16 or later): {error}"
+        ) from None
 
 
 def devices(namespace: str) -> set[str]:

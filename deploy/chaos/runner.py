@@ -53,7 +53,7 @@ def run(cluster: LocalCluster, steps: Sequence[Step], say: Say, stop: threading.
                 # The healer ends the fault on time even if this process dies.
                 fault = inject.inject(cluster, step.fault, step.for_s)
             except (FaultError, netns.CommandError, OSError) as error:
-                say(f"{step.at_s:7.2f} s  not {step.fault.kind} {' '.join(step.fault.targets)}: {error}")
+                say(f"{step.at_s:7.2f} s  skipped {step.fault.kind} {' '.join(step.fault.targets)}: {error}")
                 problems.append(str(error))
                 continue
             say(f"{step.at_s:7.2f} s  {kind_of(fault.kind).describe(fault)}")

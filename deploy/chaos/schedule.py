@@ -92,13 +92,13 @@ def plan(seed: int, components: Sequence[Component], options: Options) -> list[S
     """Return a schedule sorted by start time. Raises FaultError if the options are invalid or allow no fault."""
     for kind in options.kinds:
         if kind not in KINDS:
-            raise FaultError(f"--kinds {kind}: there are {', '.join(KINDS)}")
+            raise FaultError(f"--kinds {kind}: unknown fault kind; valid kinds: {', '.join(KINDS)}")
     names = set[str]().union(*map(_names_of, components))
     for name in options.exclude:
         if name not in names:
-            raise FaultError(f"--exclude {name}: no component, node, member or kind is called so")
+            raise FaultError(f"--exclude {name}: no component, node, member or kind has this name")
     if options.duration_s < LEAST_S:
-        raise FaultError(f"a schedule of {options.duration_s:g} s: {LEAST_S:g} s at least")
+        raise FaultError(f"invalid schedule duration of {options.duration_s:g} s: must be at least {LEAST_S:g} s")
     rng = SeededRng(f"chaos-{seed}")
     usable = [item for item in components if item.name != SUPERVISOR and not _is_excluded(item, options.exclude)]
     ground = _Ground(components, options, any(item.member for item in components))

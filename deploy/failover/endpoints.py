@@ -49,7 +49,7 @@ class EndpointKeeper:
                     async with asyncio.timeout(WRITE_S):
                         await asyncio.gather(*map(self._write, self._objects(found)))
                 except (ApiError, TimeoutError) as error:
-                    log.warning("the endpoints are not written yet", error=error)
+                    log.warning("cannot update endpoints; will retry", error=error)
                     written = None
                 else:
                     written, resync_s = found, self._clock.monotonic() + RESYNC_S

@@ -35,10 +35,10 @@ class Roster:
                     found = planes.of_members(await store.members(0.0))
                     if found != self._planes:
                         self._planes = found
-                        log.info("the control planes", addresses=",".join(self.addresses()))
+                        log.info("control planes changed", addresses=",".join(self.addresses()))
                         await asyncio.to_thread(planes.note, self._layout, found)
                 except StoreError as error:
-                    log.debug("the store does not tell its members", error=error)
+                    log.debug("cannot list etcd members", error=error)
                 except OSError as error:
-                    log.warning("the control planes cannot be noted", error=error)
+                    log.warning("cannot save the list of control planes", error=error)
                 await asyncio.sleep(PERIOD_S)

@@ -61,4 +61,4 @@ class VirtualIpHolder:
             try:
                 self._address.drop()
             except CommandError as error:
-                log.warning("the virtual IP is left to end by itself", error=error)
+                log.warning("cannot remove the virtual IP; it will expire", error=error)

@@ -125,20 +125,20 @@ class Apt:
         self._private = False
         for tool in ("apt-cache", "apt-get", "dpkg-deb"):
             if shutil.which(tool) is None:
-                raise AptError(f"{tool} is not installed: images from packages are made on Debian and its kin only")
+                raise AptError(f"{tool} is not installed: building images from packages needs Debian or a derivative")
 
     def fetch(self, packages: Sequence[str]) -> list[Deb]:
         """Download `packages` and their runtime dependencies. Raises AptError on failure."""
         for name in packages:
             if not _NAME.fullmatch(name):
-                raise AptError(f"{name!r} is not the name of a Debian package")
+                raise AptError(f"{name!r} is not a valid Debian package name")
         try:
             return self._fetch(packages)
         except AptError as first:
             try:
                 self._update()
             except AptError as second:
-                raise AptError(f"{first}; and the package lists cannot be brought up to date: {second}") from None
+                raise AptError(f"{first}; updating the package lists also failed: {second}") from None
             return self._fetch(packages)
 
     def _fetch(self, packages: Sequence[str]) -> list[Deb]:
@@ -152,14 +152,14 @@ class Apt:
             if f"<{name}>" in graph:
                 raise AptError(f"{name} is a virtual package: name one that provides it")
             if name not in graph:
-                raise AptError(f"apt knows no package {name}")
+                raise AptError(f"apt cannot find package {name}")
         wanted = closure(packages, graph)
         listed = [
             found for line in self._download("--print-uris", *wanted).splitlines() if (found := _URI.match(line))
         ]
         if len(listed) < len(wanted):
             missing = set(wanted) - {found["file"].partition("_")[0] for found in listed}
-            raise AptError(f"apt has no source to fetch {', '.join(sorted(missing)) or 'all of them'} from")
+            raise AptError(f"apt has no download source for {', '.join(sorted(missing)) or 'some packages'}")
         debs = [Deb(self._debs / f"{found['digest']}.deb", found["hash"], found["digest"]) for found in listed]
         absent = {found["file"]: deb for found, deb in zip(listed, debs, strict=True) if not deb.path.exists()}
         if absent:
@@ -194,7 +194,7 @@ class Apt:
                 command, capture_output=True, text=True, check=False, timeout=TIMEOUT_S, cwd=cwd, env=environment
             )
         except subprocess.TimeoutExpired:
-            raise AptError(f"{line[0]} {line[1]} did not end within {TIMEOUT_S} s") from None
+            raise AptError(f"{line[0]} {line[1]} timed out after {TIMEOUT_S} s") from None
         if done.returncode != 0:
             errors = [text.removeprefix("E: ") for text in done.stderr.splitlines() if text.startswith("E: ")]
             raise AptError(f"{line[0]} {line[1]}: {'; '.join(errors) or done.stderr.strip() or 'failed'}")
@@ -211,7 +211,7 @@ def _keep(path: Path, deb: Deb) -> None:
     try:
         data = path.read_bytes()
     except FileNotFoundError:
-        raise AptError(f"apt-get download left no {path.name}") from None
+        raise AptError(f"apt-get download did not produce {path.name}") from None
     if hashlib.new(deb.hash.lower(), data).hexdigest() != deb.digest:
-        raise AptError(f"{path.name} is not what the package lists say ({deb.hash} differs)")
+        raise AptError(f"{path.name} does not match the {deb.hash} checksum in the package lists")
     os.replace(path, deb.path)

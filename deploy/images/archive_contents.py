@@ -41,29 +41,32 @@ def read(path: str) -> list[Held]:
             members = {posixpath.normpath(member.name): member for member in tar}
             return list(_Archive(tar, members).images())
     except (tarfile.TarError, ValueError, LookupError, TypeError, AttributeError) as error:
-        raise ValueError(f"is no image archive: {error}") from None
+        raise ValueError(f"is not an image archive: {error}") from None
 
 
 def check(path: str) -> list[str]:
     """Return warnings to show before loading an archive. Raises ValueError if an image is unusable."""
     images = read(path)
     if not any(image.name for image in images):
-        raise ValueError("no image in it has a name: save it by its name, as in `docker save my-app:1`")
+        raise ValueError("the archive has no named image; save the image by name, as in `docker save my-app:1`")
     here, notes = f"linux/{architecture()}", []
     for image in images:
         if image.name and not _is_full(image.name):
             raise ValueError(
-                f"nodes do not find {image.name!r}: its name in an OCI archive is to begin with a registry"
+                f"nodes would not find {image.name!r}: an image name in an OCI archive must begin with a registry"
             )
         if image.name and not image.platforms:
-            raise ValueError(f"{image.name} is not there as a whole: save it again")
+            raise ValueError(f"{image.name} is incomplete in the archive; save it again")
         if image.name and not any(_fits(platform) for platform in image.platforms):
-            held = f"{image.name} is there for {', '.join(image.platforms)} only"
-            notes.append(f"{held}: it runs where this machine emulates that, else pull it with --platform {here}")
+            held = f"{image.name} is built only for {', '.join(image.platforms)}"
+            notes.append(
+                f"{held}: it runs only if this machine emulates that platform; otherwise pull it with "
+                f"--platform {here}"
+            )
         if image.name.endswith(":latest"):
             notes.append(
-                f"pods pull {image.name} from its registry all the same, as the tag latest means imagePullPolicy "
-                "Always: give it another tag, or set imagePullPolicy: IfNotPresent"
+                f"pods will still pull {image.name} from its registry, because the tag latest implies "
+                "imagePullPolicy Always; use another tag, or set imagePullPolicy: IfNotPresent"
             )
     return notes
 
@@ -168,7 +171,7 @@ class _Archive:
     def _json(self, name: str) -> Any:
         member = self._members[name]
         if member.size > MOST_BYTES:
-            raise ValueError(f"its {name} has {member.size} bytes")
+            raise ValueError(f"its {name} is too large ({member.size} bytes)")
         file = self._tar.extractfile(member)
         return json.load(file) if file is not None else {}
 

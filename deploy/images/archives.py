@@ -75,13 +75,13 @@ def _write(source: str, file: IO[bytes], cluster: str) -> None:
 def _unpack(source: str, given: IO[bytes], file: IO[bytes]) -> None:
     head = given.read(HEAD_BYTES)
     if head.startswith(_ZSTD):
-        raise ValueError(f"{source}: is packed by zstd, which is not supported: unpack it first (zstd -d)")
+        raise ValueError(f"{source}: zstd compression is not supported; decompress it first (zstd -d)")
     reader = next((opener for magic, opener in _PACKED.items() if head.startswith(magic)), None)
     whole = _Whole(head, given)
     try:
         shutil.copyfileobj(whole if reader is None else reader(whole), file, PART_BYTES)  # type: ignore[arg-type]
     except (EOFError, lzma.LZMAError, gzip.BadGzipFile, OSError) as error:
-        raise ValueError(f"{source}: cannot be unpacked: {message_of(error)}") from None
+        raise ValueError(f"{source}: cannot be decompressed: {message_of(error)}") from None
 
 
 class _Whole:
@@ -103,17 +103,16 @@ class _Whole:
 def _save(image: str, file: IO[bytes], cluster: str) -> None:
     """Export an image from the local Docker or Podman into `file`."""
     ways = (
-        f"an image gets onto nodes as an archive (`docker save IMAGE | argosy image load -{which(cluster)}`), made "
-        f"of Debian packages (`argosy image from-packages{which(cluster)}`), or from a registry when a pod "
-        "asks for it"
+        f"load an archive (`docker save IMAGE | argosy image load -{which(cluster)}`), build an image from Debian "
+        f"packages (`argosy image from-packages{which(cluster)}`), or let a pod pull it from a registry"
     )
     engine = next((name for name in ENGINES if shutil.which(name)), None)
     if engine is None:
-        raise FileNotFoundError(f"{image}: there is no such file, and neither Docker nor Podman is here; {ways}")
+        raise FileNotFoundError(f"{image}: no such file, and neither Docker nor Podman is installed; {ways}")
     done = subprocess.run([engine, "save", image], stdout=file, stderr=subprocess.PIPE, check=False)
     if done.returncode:
         said = done.stderr.decode(errors="replace").strip()
-        raise FileNotFoundError(f"{image}: there is no such file, and {engine} has no such image ({said}); {ways}")
+        raise FileNotFoundError(f"{image}: no such file, and {engine} has no such image ({said}); {ways}")
 
 
 def _digest(path: str) -> str:

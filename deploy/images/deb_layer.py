@@ -52,10 +52,10 @@ def resolve_user(user: str) -> tuple[str, int, int]:
         uid = int(first)
         gid = int(second) if second else uid
         if max(uid, gid) > 2**32 - 2:
-            raise ValueError(f"--user {user}: ids end at 4294967294")
+            raise ValueError(f"--user {user}: IDs must be at most 4294967294")
         return next((name for name, each in users.items() if each == uid), ""), uid, gid
     if second or not first.replace("-", "").replace("_", "").isalnum() or not first[0].isalpha():
-        raise ValueError(f"--user {user}: a name, a uid or uid:gid is wanted")
+        raise ValueError(f"--user {user}: expected a name, UID or UID:GID")
     uid = users.get(first, FIRST_ID)
     return first, uid, uid
 
@@ -201,6 +201,6 @@ def build(
     for folder in writable:
         path = posixpath.normpath(folder)
         if not folder.startswith("/") or path == "/":
-            raise ValueError(f"--writable {folder}: an absolute path is wanted, and not /")
+            raise ValueError(f"--writable {folder}: expected an absolute path other than /")
         builder.folder(merge_usr(path.lstrip("/")), 0o755, uid, gid)
     return builder.tar()

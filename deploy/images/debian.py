@@ -64,7 +64,7 @@ class PackageImage:
 def full_name(name: str) -> str:
     """Complete an image name with its registry and tag. Raises ValueError if it is invalid."""
     if len(name) > 255 or not _REFERENCE.fullmatch(name):
-        raise ValueError(f"{name!r} is not an image's name: NAME[:TAG] is wanted, in lower case")
+        raise ValueError(f"{name!r} is not a valid image name: expected NAME[:TAG] in lower case")
     first, slash, _rest = name.partition("/")
     if not slash:
         name = f"docker.io/library/{name}"
@@ -79,7 +79,7 @@ def run_config(spec: PackageImage) -> dict[str, Any]:
     config: dict[str, Any] = {"Env": [PATH, *spec.env]}
     for item in spec.env:
         if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*=.*", item, re.DOTALL):
-            raise ValueError(f"--env {item}: KEY=VALUE is wanted")
+            raise ValueError(f"--env {item}: expected KEY=VALUE")
     if spec.command:
         config["Entrypoint"] = list(spec.command)
     else:
@@ -90,7 +90,7 @@ def run_config(spec: PackageImage) -> dict[str, Any]:
     for item in spec.expose:
         found = _PORT.fullmatch(item)
         if found is None or not 0 < int(found["number"]) < 65536:
-            raise ValueError(f"--expose {item}: a port is wanted, as 6379 or 53/udp")
+            raise ValueError(f"--expose {item}: expected a port, such as 6379 or 53/udp")
         ports[f"{int(found['number'])}/{found['protocol'] or 'tcp'}"] = {}
     if ports:
         config["ExposedPorts"] = ports
@@ -110,7 +110,7 @@ def build(spec: PackageImage, cache: Path | None = None, apt_options: Sequence[s
     cache = cache or cache_folder()
     name, config = full_name(spec.name), run_config(spec)
     if not spec.packages:
-        raise ValueError("no package is named")
+        raise ValueError("name at least one package")
     debs = Apt(cache, apt_options).fetch(sorted(set(spec.packages)))
     busybox = Path(busybox_path()).read_bytes()
     inputs = {

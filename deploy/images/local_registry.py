@@ -50,4 +50,4 @@ def await_answer(layout: Layout, config: ClusterConfig) -> None:
     port = config.local_registry_port
     if port and not wait_until(lambda: netns.accepts("", LOOPBACK, port), time_limits.step_s(READY_S)):
         logs = f"`argosy logs {REGISTRY}{which(layout.name)}`"
-        raise RegistryError(f"the local registry does not answer: {logs} may say why")
+        raise RegistryError(f"the local registry is not responding; see {logs}")

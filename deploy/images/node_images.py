@@ -45,7 +45,7 @@ async def _images(node: str, path: str) -> list[NodeImage]:
     try:
         answer = await channel.unary(METHOD, pb.ListImagesRequest().SerializeToString(), timeout_s=TIMEOUT_S)
     except RpcError as error:
-        raise ListingError(f"{node}: containerd does not say which images it has: {error.message}") from None
+        raise ListingError(f"{node}: cannot list containerd's images: {error.message}") from None
     finally:
         await channel.close()
     listed = pb.ListImagesResponse.FromString(answer).images

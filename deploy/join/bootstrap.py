@@ -60,7 +60,7 @@ def parse_server(text: str, usual_port: int = API_PORT) -> tuple[str, int]:
         or "/" in host
         or (":" in host and check_ip(host))
     ):
-        raise JoinError(f"{text}: the server is given as HOST:PORT, such as 192.0.2.10:{API_PORT}")
+        raise JoinError(f"{text}: expected the server as HOST:PORT, such as 192.0.2.10:{API_PORT}")
     return host, int(port)
 
 
@@ -80,7 +80,7 @@ class _Api:
         try:
             response = await self._http.send(request, timeout_s=time_limits.step_s(CALL_TIMEOUT_S), tls=self._tls)
         except HttpError as error:
-            raise JoinError(f"the API server cannot be asked: {error}") from None
+            raise JoinError(f"cannot reach the API server: {error}") from None
         if response.status == 404:
             return None
         try:
@@ -88,12 +88,12 @@ class _Api:
         except ValueError:
             found = {}
         if response.status == 401:
-            raise JoinError("the token is not known or has expired; `argosy token create` makes another")
+            raise JoinError("the token is unknown or has expired; create another with `argosy token create`")
         if response.status >= 300:
             message = found.get("message") if isinstance(found, dict) else ""
             raise JoinError(f"{method} {path}: {message or f'HTTP status {response.status}'}")
         if not isinstance(found, dict):
-            raise JoinError(f"{method} {path}: the answer is not an object")
+            raise JoinError(f"{method} {path}: the response is not a JSON object")
         return found
 
 
@@ -130,13 +130,13 @@ async def _pinned(http: HttpClient, server: tuple[str, int], token: JoinToken) -
 async def _info(api: _Api, authority: bytes) -> ClusterInfo:
     obj = await api.call("GET", f"/api/v1/namespaces/{cluster_info.NAMESPACE}/configmaps/{cluster_info.NAME}")
     if obj is None:
-        raise JoinError("that cluster takes no machines: it was not started by `argosy server`")
+        raise JoinError("machines cannot join that cluster, because it was not started by `argosy server`")
     try:
         info = cluster_info.read(obj)
     except cluster_info.InfoError as error:
         raise JoinError(str(error)) from None
     if pki.fingerprint(info.authority.encode()) != pki.fingerprint(authority):
-        raise JoinError("the cluster tells of another authority than the one that its token pins")
+        raise JoinError("the CA in the cluster's cluster-info differs from the CA that the token pins")
     return info
 
 
@@ -148,7 +148,9 @@ async def _check_name(api: _Api, node: str, node_ip: str) -> None:
     addresses = {item.get("address") for item in (found.get("status") or {}).get("addresses") or ()}
     if node_ip not in addresses:
         others = ", ".join(sorted(str(address) for address in addresses if address != node)) or "an unknown address"
-        raise JoinError(f"the cluster has a node {node!r} that is Ready, at {others}; choose another by --node-name")
+        raise JoinError(
+            f"the cluster already has a Ready node {node!r} at {others}; choose another name with --node-name"
+        )
 
 
 async def _request_certificate(api: _Api, clock: Clock, request: bytes) -> bytes:
@@ -170,7 +172,7 @@ async def _request_certificate(api: _Api, clock: Clock, request: bytes) -> bytes
             return certificate
         await asyncio.sleep(POLL_S)
     raise JoinError(
-        f"the certificate request {name} was not answered within {limit_s:.0f} s; does the controller run?"
+        f"the certificate request {name} was not signed within {limit_s:.0f} s; check that the controller is running"
     )
 
 

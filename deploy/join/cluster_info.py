@@ -92,7 +92,9 @@ def read(obj: JsonObject) -> ClusterInfo:
             cni=data.get("cni", "auto"),
         )
     except (KeyError, IndexError, TypeError, ValueError, binascii.Error) as error:
-        raise InfoError(f"{NAMESPACE}/{NAME} is not of an Argosy cluster that machines can join: {error}") from None
+        raise InfoError(
+            f"{NAMESPACE}/{NAME} does not describe an Argosy cluster that machines can join: {error}"
+        ) from None
 
 
 def kubeadm_config(config: ClusterConfig) -> Resource:

@@ -37,7 +37,7 @@ def authority(host: str, port: int, pin: str) -> bytes:
         except ValueError:
             continue
     raise DiscoveryError(
-        f"{host_port(host, port)} is not of the cluster that made the token: its authority has another key"
+        f"{host_port(host, port)} does not belong to the cluster that issued the token: its CA has a different key"
     )
 
 
@@ -58,11 +58,11 @@ def served_chain(host: str, port: int, timeout_s: float = TIMEOUT_S) -> list[byt
             with sock.makefile("rb") as stream:
                 return _certificates(stream)
     except TimeoutError:
-        raise DiscoveryError(f"{host_port(host, port)} does not answer within {timeout_s:g} s") from None
+        raise DiscoveryError(f"{host_port(host, port)} did not respond within {timeout_s:g} s") from None
     except OSError as error:
         raise DiscoveryError(f"{host_port(host, port)} cannot be reached: {error.strerror or error}") from None
     except _NoTlsError as error:
-        raise DiscoveryError(f"{host_port(host, port)} is no API server: {error}") from None
+        raise DiscoveryError(f"{host_port(host, port)} is not an API server: {error}") from None
 
 
 class _NoTlsError(UserError):

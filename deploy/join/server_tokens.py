@@ -53,7 +53,8 @@ def parse(text: str) -> ServerToken:
     token, _, key = text.strip().rpartition(".")
     if token.count(".") != 2 or not _KEY.fullmatch(key):
         raise TokenError(
-            "--token is none for a control plane: `argosy token create --server` on one prints ID.SECRET.PIN.KEY"
+            "--token is not a control-plane token; run `argosy token create --server` on a control plane to get "
+            "ID.SECRET.PIN.KEY"
         )
     return ServerToken(tokens.parse(token), bytes.fromhex(key))
 
@@ -75,7 +76,7 @@ async def create(api: Client, host: Host, bundle: Bundle, *, ttl_s: float, descr
     sealed = nonce + AESGCM(made.key).encrypt(nonce, zlib.compress(msgspec.msgpack.encode(bundle)), None)
     if len(sealed) > MOST_BYTES:
         largest = max(bundle.files, key=lambda name: len(bundle.files[name]))
-        raise TokenError(f"the files that flags name are too large to go with a token; the largest is {largest}")
+        raise TokenError(f"the files named by flags are too large to attach to a token; the largest is {largest}")
     secret = tokens.secret(made.token, now_s + ttl_s if ttl_s else None, description)
     del secret["data"]["auth-extra-groups"]  # this token cannot add nodes
     secret["data"][tokens.SEALED] = base64.b64encode(sealed).decode()
@@ -93,7 +94,9 @@ def unseal(secret: JsonObject, token: ServerToken) -> Bundle:
         sealed = base64.b64decode(secret["data"][tokens.SEALED])
         packed = AESGCM(token.key).decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], None)
     except (KeyError, ValueError, InvalidTag):
-        raise TokenError("the token's last part does not open the cluster's keys: was it copied whole?") from None
+        raise TokenError(
+            "the token's last part does not decrypt the cluster's keys; check that it was copied in full"
+        ) from None
     return msgspec.msgpack.decode(zlib.decompress(packed), type=Bundle)
 
 

@@ -66,12 +66,14 @@ def parse(text: str) -> JoinToken:
     """Parse `ID.SECRET.PIN`. Raises TokenError if it is malformed."""
     match = _TOKEN.fullmatch(text.strip())
     if text.count(".") == 3:
-        raise TokenError("--token is one for a control plane: `argosy token create` prints one for a node")
+        raise TokenError("--token is a control-plane token; `argosy token create` prints one for a node")
     if match is None:
-        raise TokenError("--token is not one: `argosy token create` on the server's machine prints ID.SECRET.PIN")
+        raise TokenError(
+            "--token is not a valid token; run `argosy token create` on the server's machine to get ID.SECRET.PIN"
+        )
     if match[3] is None:
         raise TokenError(
-            "--token lacks the pin of the cluster's authority: `argosy token create` prints ID.SECRET.PIN"
+            "--token lacks PIN, the hash of the cluster's CA; `argosy token create` prints ID.SECRET.PIN"
         )
     return JoinToken(match[1], match[2], match[3])
 

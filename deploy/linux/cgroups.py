@@ -166,7 +166,7 @@ def empty(group: str) -> None:
     kill(group)
     limit_s = time_limits.step_s(EMPTY_TIMEOUT_S)
     if not wait_until(lambda: _remove_tree(group), limit_s):
-        raise TimeoutError(f"processes of {group} live on {limit_s:g} s after they were killed")
+        raise TimeoutError(f"processes in cgroup {group} are still running {limit_s:g} s after they were killed")
 
 
 def remove(group: str) -> bool:

@@ -192,5 +192,5 @@ def take_socket(running: Running, name: str) -> socket.socket:
     sock = socket.socket(fileno=syscalls.pidfd_getfd(running.pidfd, running.fds[name]))
     if sock.type == socket.SOCK_STREAM and not sock.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
         sock.close()
-        raise OSError("not a listening socket any more")
+        raise OSError("no longer a listening socket")
     return sock

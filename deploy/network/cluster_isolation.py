@@ -40,7 +40,7 @@ class ClusterIsolation:
             try:
                 await asyncio.to_thread(self.look)
             except (netns.CommandError, OSError) as error:
-                log.warning("pods may reach other clusters of this machine", error=error)
+                log.warning("cannot block routes to other clusters on this machine; pods may reach them", error=error)
             await asyncio.sleep(PERIOD_S)
 
     def look(self) -> None:

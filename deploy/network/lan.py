@@ -139,7 +139,7 @@ class Lan:
         try:
             user = pwd.getpwnam(NGINX_USER).pw_uid
         except KeyError:
-            raise netns.CommandError(f"this machine has no user {NGINX_USER}, whom nginx runs as") from None
+            raise netns.CommandError(f"this machine has no user {NGINX_USER}, which nginx runs as") from None
         family = family_of(address)
         ip = ["ip", "-n", namespace, "-6" if family == IPV6 else "-4"]
         route = f"{of_family(self._pods, family)} via {twin(self._gateway, family)} src {address} table {NGINX_TABLE}"
@@ -232,7 +232,7 @@ class Lan:
         try:
             machine_link.make(self._layout, self._lan, BRIDGE, ipv6=self._has_ipv6)
         except (ranges.TakenError, netns.CommandError) as error:
-            log.warning("this machine does not reach the cluster's addresses", error=error)
+            log.warning("cannot link this machine to the cluster's LAN", error=error)
 
     def _make_members(self, members: Sequence[NetworkMember]) -> None:
         layout = self._layout

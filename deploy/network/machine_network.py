@@ -266,7 +266,9 @@ def own_address(towards: str = "", family: str = IPV4) -> str:
             sock.connect((target, 9))
             found = str(sock.getsockname()[0])
     except OSError as error:
-        where = f"to {towards}" if towards else "by default" if family == IPV4 else "of IPv6 by default"
+        where = (
+            f"to {towards}" if towards else ("for default traffic") if family == IPV4 else "for default IPv6 traffic"
+        )
         raise NoAddress(f"this machine has no route {where} ({error.strerror or error})") from None
     return found
 
@@ -279,7 +281,7 @@ def check_address(address: str, flag: str) -> str:
         raise NoAddress(f"{flag} {address}: not an IP address") from None
     is_of_one_link = parsed.version == 6 and (parsed.is_link_local or parsed.is_reserved)
     if parsed.is_loopback or parsed.is_unspecified or parsed.is_multicast or is_of_one_link:
-        raise NoAddress(f"{flag} {address}: other machines cannot reach this one by it")
+        raise NoAddress(f"{flag} {address}: other machines cannot reach this machine at that address")
     try:
         with netns.socket_for(address, socket.SOCK_STREAM) as sock:
             sock.bind((address, 0))

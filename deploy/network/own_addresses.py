@@ -23,7 +23,7 @@ def known(given: str, flag: str, towards: str = "", family: str = IPV4) -> tuple
     parts = [part.strip() for part in given.split(",") if part.strip()] or [_routed(towards, family)]
     found = tuple(machine_network.check_address(part, flag) for part in parts)
     if len(set(map(family_of, found))) < len(found):
-        raise NoAddress(f"{flag} {given}: one address for each IP family is wanted")
+        raise NoAddress(f"{flag} {given}: give at most one address per IP family")
     return found
 
 
@@ -58,6 +58,6 @@ def _beside(address: str, family: str, flag: str) -> str:
             if found := of_family(lasting, family):
                 return found
     raise NoAddress(
-        f"the cluster has {family}, and this machine has no such address on the link of {address}; "
-        f"{flag} takes one for each family, with a comma between"
+        f"the cluster uses {family}, but this machine has no such address on the interface of {address}; pass "
+        f"{flag} one address per family, separated by a comma"
     )

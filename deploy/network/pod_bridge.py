@@ -20,9 +20,9 @@ from argosy.pod_network.fixed_tables import BR_NETFILTER, BRIDGE_TABLE, bridge_t
 ADDRESS: Final = "02:00:0a:f4:00:01"
 BR_NETFILTER_IPV6: Final = "/proc/sys/net/bridge/bridge-nf-call-ip6tables"
 MISSING: Final = (
-    "between pods of one node neither network policies nor Services would hold: this kernel lacks nftables' bridge"
-    " family (CONFIG_NF_TABLES_BRIDGE), and its module br_netfilter is not there or switched off"
-    " (net.bridge.bridge-nf-call-iptables); a kernel of your distribution has both"
+    "network policies and Services would not work between pods on the same node: this kernel lacks nftables' "
+    "bridge family (CONFIG_NF_TABLES_BRIDGE), and the br_netfilter module is missing or disabled "
+    "(net.bridge.bridge-nf-call-iptables); your distribution's standard kernel has both"
 )
 
 

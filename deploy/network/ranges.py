@@ -58,7 +58,7 @@ def check(lan: str, *, ipv6: bool = False) -> None:
     for network, device in networks(ipv6).items():
         for wanted in _of_lan(lan, ipv6):
             if network.overlaps(wanted):
-                raise TakenError(f"{wanted} is in use on this machine: it has a route for {network} by {device}")
+                raise TakenError(f"{wanted} is in use on this machine: it has a route for {network} via {device}")
 
 
 def _of_lan(lan: str, ipv6: bool) -> list[Network]:

@@ -74,7 +74,11 @@ class RegistryGateway:
         try:
             sock = netns.listening(namespace, LOOPBACK, self._port)
         except OSError as error:
-            log.warning("registries on this machine's loopback are not reached", node=node, error=error)
+            log.warning(
+                "cannot open the registry gateway; the node cannot pull from localhost registries",
+                node=node,
+                error=error,
+            )
             return
         serve = partial(self._serve, namespace, asyncio.Semaphore(MOST_PULLS))
         self._servers[node] = await asyncio.start_server(serve, sock=sock)
@@ -107,14 +111,14 @@ def _read(head: bytes, key: str) -> _Pull:
     except http.client.HTTPException:
         raise _Refusal("400 Bad Request") from None
     if not hmac.compare_digest(str(headers.get(REGISTRY_KEY_HEADER, "")).encode(), key.encode()):
-        raise _Refusal("403 Only the node's container runtime pulls here")
+        raise _Refusal("403 Only the node's container runtime may pull through this gateway")
     asked = _PULL.fullmatch(line.decode("latin-1"))
     if asked is None:
-        raise _Refusal("403 Only manifests and blobs are read here")
+        raise _Refusal("403 Only manifests and blobs may be read")
     query = asked["query"] or ""
     registry = re.fullmatch(_REGISTRY, asked["registry"] or parse_qs(query[1:]).get("ns", [""])[0])
     if registry is None or not 0 < int(registry["port"]) < 1 << 16:
-        raise _Refusal("403 Only registries on loopback are asked here")
+        raise _Refusal("403 Only registries on loopback are allowed")
     lines = [f"{asked['method']} {asked['path']}{query} HTTP/1.1", f"Host: {registry[0]}", "Connection: close"]
     lines += [f"{name}: {' '.join(value.split())}" for name in _PASSED for value in headers.get_all(name, ())]
     return _Pull(registry["host"], int(registry["port"]), "\r\n".join([*lines, "", ""]).encode("latin-1"))
@@ -149,7 +153,7 @@ async def _carry(pull: _Pull, namespace: str, client: asyncio.StreamWriter) -> N
                     await client.drain()
                 return
     # Do not pass on the output of another kind of server, as it would appear in the pod's events.
-    raise _Refusal(f"502 What listens on {pull.host}:{pull.port} is no registry")
+    raise _Refusal(f"502 The server on {pull.host}:{pull.port} is not a registry")
 
 
 async def _status(reader: asyncio.StreamReader) -> bytes:

@@ -138,7 +138,7 @@ class _Accepted(_End):
         try:
             outer = await connect(self._addresses, target.host, port, _End)
         except (OSError, TimeoutError) as error:
-            log.warning("the target cannot be reached", host=target.host, port=port, error=error)
+            log.warning("cannot reach the relay target", host=target.host, port=port, error=error)
             own.abort()
             return
         assert outer.transport is not None

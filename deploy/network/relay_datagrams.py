@@ -90,11 +90,11 @@ class Datagrams(asyncio.DatagramProtocol):
         found = self._addresses.of(host)
         try:
             if not found:
-                raise OSError("no such node runs")
+                raise OSError("no such node is running")
             outer.address = found[0]
             await asyncio.get_running_loop().create_datagram_endpoint(lambda: outer, remote_addr=(found[0], port))
         except OSError as error:
-            log.warning("the target cannot be reached", host=host, port=port, error=error)
+            log.warning("cannot reach the relay target", host=host, port=port, error=error)
             self.forget(client, failed=True)
 
     def answer(self, data: bytes, client: Peer) -> None:

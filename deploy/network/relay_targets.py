@@ -119,7 +119,7 @@ async def connect(addresses: Addresses, host: str, port: int, end: Callable[[], 
 
     waiting = addresses.of(host)
     dialling: set[asyncio.Task[End]] = set()
-    problem: BaseException = OSError("no such node runs")
+    problem: BaseException = OSError("no such node is running")
     try:
         while waiting or dialling:
             if waiting:

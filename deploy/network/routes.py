@@ -94,7 +94,7 @@ class RouteTable:
                 self._asked[key] = routes
             else:
                 del self._asked[key]
-        log.info("routes to pods", of=",".join(sorted(changed)))
+        log.info("updated pod routes", of=",".join(sorted(changed)))
 
     def keys(self) -> list[str]:
         return list(self._asked)
@@ -196,5 +196,5 @@ async def _again(follow: Callable[[Client], Coroutine[None, None, None]], client
         try:
             await follow(client)
         except (ApiError, UserError, OSError) as error:
-            log.debug("routes to pods are not up to date", error=error)
+            log.debug("cannot update pod routes", error=error)
         await asyncio.sleep(RETRY_S)

@@ -31,7 +31,7 @@ class VirtualIp:
         self._named = f"{address}/{network.prefixlen} dev {self._device}"
         ends = (network.network_address, network.broadcast_address)
         if ipaddress.ip_address(address) not in network or ipaddress.ip_address(address) in ends:
-            raise NoAddress(f"the virtual IP {address} is not of this machine's segment, {network}")
+            raise NoAddress(f"the virtual IP {address} is not in this machine's subnet, {network}")
 
     def is_taken(self) -> bool:
         """Return whether any machine, including this one, has the address. Raises OSError."""

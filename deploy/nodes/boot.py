@@ -128,7 +128,7 @@ def mount_disk(path: str, own: str, target: str) -> None:
     try:
         mount_over(path, own, target)
     except OSError as error:
-        print(f"{path} is read-only for agents: {error}", flush=True)
+        print(f"{path} is read-only in the node: {error}", flush=True)
         bind(path, target, read_only=True)
 
 

@@ -302,7 +302,9 @@ def boot(spec_file: str, log: int) -> str:
             text=True,
         )
     except subprocess.TimeoutExpired:
-        raise BootError(f"not booted after {limit_s:g} s; on a slow machine, --wait allows more time") from None
+        raise BootError(
+            f"the node did not boot within {limit_s:g} s; on a slow machine, --wait allows more time"
+        ) from None
     return done.stdout
 
 
@@ -331,7 +333,7 @@ def start(
         if not config.has_own_cni and config.is_on_lan:
             folders += cgroups.make_for_bpf(group)
     except (OSError, netns.CommandError) as error:
-        raise BootError(f"{node.name}: disk, control group or fault controls: {error}") from None
+        raise BootError(f"{node.name}: cannot prepare its disk, cgroup or fault controls: {error}") from None
     spec_file = f"{folder}/boot.json"
     spec = json.dumps(boot_spec(layout, config, topology, node, folders), indent=1)
     write_private(spec_file, spec)  # it holds registry passwords

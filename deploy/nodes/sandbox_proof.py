@@ -46,8 +46,8 @@ async def wait(layout: Layout, names: Sequence[str], pids: Callable[[], Mapping[
                 await asyncio.sleep(POLL_S if waiting else 0)
     except TimeoutError:
         raise NoSandbox(
-            f"{', '.join(waiting)} started no sandbox within {timeout_s:.0f} s; "
-            f"`argosy logs {waiting[0]}/agent{which(layout.name)}` may say why, and --wait allows more time"
+            f"{', '.join(waiting)} did not start a pod sandbox within {timeout_s:.0f} s; see `argosy logs "
+            f"{waiting[0]}/agent{which(layout.name)}`, or allow more time with --wait"
         ) from None
 
 

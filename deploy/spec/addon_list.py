@@ -106,7 +106,7 @@ _OF_NGINX: Final = (
 )
 GATEWAY: Final = Addon(
     "gateway",
-    "serves the Gateway API, by nginx",
+    "serves the Gateway API with nginx",
     ProcessFlag("ingress", GATEWAY_FLAG),
     needs_lan=True,
     program="nginx",
@@ -115,7 +115,7 @@ GATEWAY: Final = Addon(
 )
 INGRESS: Final = Addon(
     "ingress",
-    "serves Ingresses, by nginx",
+    "serves Ingresses with nginx",
     Setting("ingress"),
     needs_lan=True,
     program="nginx",
@@ -136,14 +136,14 @@ METRICS: Final = Addon(
 )
 REGISTRY: Final = Addon(
     "registry",
-    "takes images that are pushed to localhost",
+    "stores images that are pushed to localhost",
     Setting("local_registry_port", on=LOCAL_REGISTRY_PORT, off=0),
     needs_lan=True,
     program=REGISTRY_PROGRAM,
 )
 SNAPSHOTS: Final = Addon(
     "snapshots",
-    "serves VolumeSnapshots, of local-path and of CSI drivers",
+    "serves VolumeSnapshots for local-path and CSI drivers",
     ProcessFlag("controllers", SNAPSHOTS_FLAG),
     objects=((snapshots.GROUP, "v1", snapshots.CLASSES, storage.LOCAL_PATH, ""),),
     kinds=tuple(f"{each}.{snapshots.GROUP}" for each in (snapshots.SNAPSHOTS, snapshots.CONTENTS, snapshots.CLASSES)),
@@ -203,7 +203,7 @@ def named(names: Iterable[str]) -> Sequence[Addon]:
     for name in names:
         own = ALIASES.get(name.lower(), name.lower())
         if own not in known:
-            raise ValueError(f"there is no add-on {name!r}; there are: {', '.join(known)}")
+            raise ValueError(f"unknown add-on {name!r}; available add-ons: {', '.join(known)}")
         found[own] = known[own]
     return list(found.values())
 

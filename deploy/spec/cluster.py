@@ -53,10 +53,10 @@ def check_node_name(name: str) -> str:
     """Validate a node name. Raises ValueError if it is malformed or reserved."""
     if len(name) > MAX_NODE_NAME or not HOST_NAME.fullmatch(name):
         raise ValueError(
-            f"{name!r}: a host name of 1 to {MAX_NODE_NAME} lower-case letters, digits, dashes and dots is wanted"
+            f"{name!r}: expected a host name of 1 to {MAX_NODE_NAME} lower-case letters, digits, dashes and dots"
         )
     if _TAKEN_NAME.fullmatch(name):
-        raise ValueError(f"{name!r}: another part of each cluster is called so")
+        raise ValueError(f"{name!r}: this name is reserved for another cluster component")
     return name
 
 
@@ -370,7 +370,7 @@ def load(layout: Layout) -> ClusterConfig | None:
     except FileNotFoundError:
         return None
     except PermissionError:
-        raise ConfigError(f"cluster {layout.name!r} is root's: run it with sudo") from None
+        raise ConfigError(f"cluster {layout.name!r} belongs to root; run the command with sudo") from None
     except (OSError, ValueError, TypeError, KeyError) as error:
         raise ConfigError(
             f"{layout.config_file} cannot be read ({error}); `argosy down{which(layout.name)}` removes it"
@@ -393,10 +393,12 @@ def current(layout: Layout) -> ClusterConfig:
     config = load(layout)
     if config is None:
         others = [name for name in clusters() if name != layout.name]
-        there = f"; there are: {', '.join(others)}" if others else ""
+        there = f"; existing clusters: {', '.join(others)}" if others else ""
         if os.geteuid() != 0:
-            raise ConfigError(f"you have no cluster {layout.name!r}{there}; those with nodes are root's: try sudo")
-        raise ConfigError(f"there is no cluster {layout.name!r}{there}; `argosy up{which(layout.name)}` makes one")
+            raise ConfigError(
+                f"you have no cluster {layout.name!r}{there}; clusters with nodes belong to root, so try sudo"
+            )
+        raise ConfigError(f"there is no cluster {layout.name!r}{there}; `argosy up{which(layout.name)}` creates one")
     return config
 
 

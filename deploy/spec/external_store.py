@@ -38,7 +38,7 @@ def address(url: str) -> tuple[str, int]:
     except ValueError as error:
         raise ConfigError(f"--etcd-servers {url}: {error}") from None
     if parts.scheme not in ("http", "https") or not host or parts.path.strip("/"):
-        raise ConfigError(f"--etcd-servers {url}: a URL such as http://127.0.0.1:{ETCD_CLIENT_PORT} is needed")
+        raise ConfigError(f"--etcd-servers {url}: expected a URL such as http://127.0.0.1:{ETCD_CLIENT_PORT}")
     return host, port
 
 
@@ -54,13 +54,13 @@ def check(urls: Sequence[str], files: Files, *, uplink: bool) -> None:
         host, port = address(url)
         _check_reachable(url, host, port, uplink)
     if len(schemes) > 1:
-        raise ConfigError("--etcd-servers: either all http or all https")
+        raise ConfigError("--etcd-servers: the URLs must be all http or all https")
     if schemes == {"https"} and not files.ca:
-        raise ConfigError("--etcd-servers with https needs --etcd-ca, the PEM file of the authority to trust")
+        raise ConfigError("--etcd-servers with https needs --etcd-ca, the PEM file of the CA to trust")
     if schemes != {"https"} and (files.ca or files.certificate or files.key):
-        raise ConfigError("--etcd-ca, --etcd-certificate and --etcd-key are for https://… in --etcd-servers")
+        raise ConfigError("--etcd-ca, --etcd-certificate and --etcd-key need https:// URLs in --etcd-servers")
     if bool(files.certificate) != bool(files.key):
-        raise ConfigError("--etcd-certificate and --etcd-key belong together")
+        raise ConfigError("--etcd-certificate and --etcd-key must be given together")
     for path in (files.ca, files.certificate, files.key):
         if path:
             with open(path, "rb"):
@@ -80,7 +80,7 @@ def install(layout: Layout, files: Files) -> None:
 
 def _check_reachable(url: str, host: str, port: int, uplink: bool) -> None:
     if ":" in host:
-        raise ConfigError(f"--etcd-servers {url}: the store is reached by IPv4 only")
+        raise ConfigError(f"--etcd-servers {url}: only IPv4 is supported for an external etcd")
     if not is_loopback(host):
         try:
             if ipaddress.ip_address(host) in ipaddress.ip_network(LAN_CIDR):
@@ -89,11 +89,11 @@ def _check_reachable(url: str, host: str, port: int, uplink: bool) -> None:
             pass
         if not uplink:
             raise ConfigError(
-                f"--etcd-servers {url}: without an uplink only this machine's loopback is reached; "
-                "leave out --no-uplink"
+                f"--etcd-servers {url}: without an uplink, only this machine's loopback is reachable; leave out "
+                "--no-uplink"
             )
     try:
         with socket.create_connection((host, port), timeout=time_limits.attempt_s(CONNECT_S)):
             pass
     except OSError as error:
-        raise ConfigError(f"--etcd-servers {url}: nothing answers there ({error})") from None
+        raise ConfigError(f"--etcd-servers {url}: cannot connect ({error})") from None

@@ -76,7 +76,10 @@ GO_AHEAD: Final = "go-ahead"
 def check_name(name: str) -> str:
     """Validate the name of a node group or joining machine. Raises ValueError unless it fits in a host name."""
     if not NAME_PATTERN.fullmatch(name):
-        raise ValueError(f"{name!r}: a name has 1 to 32 lower-case letters, digits and dashes, no dash at its ends")
+        raise ValueError(
+            f"{name!r}: a name must have 1 to 32 lower-case letters, digits and dashes, and not start or end "
+            "with a dash"
+        )
     return name
 
 
@@ -347,5 +350,5 @@ def member_of(namespace: str) -> tuple[str, str]:
     """
     match = re.fullmatch(r"argosy-(?P<name>.+?)-(?P<member>lan|etcd-\d+|cp-\d+|node-.+)", namespace)
     if match is None:
-        raise ValueError(f"{namespace!r} is no namespace of a cluster")
+        raise ValueError(f"{namespace!r} is not a network namespace of an Argosy cluster")
     return match["name"], match["member"]

@@ -36,7 +36,7 @@ def parse(text: str) -> PortMapping:
     """Parse `[ADDRESS:]HOST_PORT:PORT[/PROTOCOL][@NODE]`, with IPv6 in brackets. Raises ValueError if invalid."""
     found = _WRITTEN.fullmatch(text)
     if found is None:
-        raise ValueError(f"-p {text}: [ADDRESS:]PORT:NODE_PORT[/udp][@NODE] is needed, such as 8080:30080")
+        raise ValueError(f"-p {text}: expected [ADDRESS:]PORT:NODE_PORT[/udp][@NODE], such as 8080:30080")
     written = (found["address"] or "127.0.0.1").strip("[]")
     try:
         address = str(ipaddress.ip_address(written))
@@ -50,7 +50,7 @@ def parse(text: str) -> PortMapping:
         (found["protocol"] or "TCP").upper(),
     )
     if not 0 < mapping.host_port < 1 << 16 or not 0 < mapping.port < 1 << 16:
-        raise ValueError(f"-p {text}: ports are between 1 and 65535")
+        raise ValueError(f"-p {text}: ports must be between 1 and 65535")
     if mapping.protocol not in ("TCP", "UDP"):
-        raise ValueError(f"-p {text}: tcp or udp")
+        raise ValueError(f"-p {text}: the protocol must be tcp or udp")
     return mapping

@@ -29,7 +29,7 @@ def main(zygote: Zygote | None = None) -> None:
             sys.exit(f"there is no cluster {flags.name!r}: {layout.config_file} is missing")
         asyncio.run(Supervisor(config, layout, zygote).run())
     except (AlreadyRunning, CannotListen, ValueError, cluster.ConfigError) as error:
-        log.error("not started", error=error)
+        log.error("cannot start the supervisor", error=error)
         sys.exit(str(error))
 
 

@@ -61,7 +61,12 @@ def _taken_back(name: str, adoptable: Mapping[str, Running]) -> socket.socket | 
             try:
                 return children.take_socket(running, name)
             except OSError as error:
-                log.warning("cannot take a socket back", socket=name, pid=running.pid, error=error)
+                log.warning(
+                    "cannot recover a listening socket from an adopted process",
+                    socket=name,
+                    pid=running.pid,
+                    error=error,
+                )
     return None
 
 

@@ -101,7 +101,7 @@ class LogTails:
         first = data.find(b"\n") + 1 if start > tail.offset_bytes else 0
         if start > tail.offset_bytes and self._read_s is not None:
             whose = f"container {tail.whose['container']} of pod {tail.whose['pod']}"
-            text = f"{start + first - tail.offset_bytes} bytes are missing of the log of {whose}: it grew too fast"
+            text = f"{start + first - tail.offset_bytes} bytes are missing from the log of {whose}: it grew too fast"
             yield {"type": "gap", "t": now_s, "since": self._read_s, "what": "logs", "text": text}
         end = data.rfind(b"\n") + 1
         tail.offset_bytes = start + end

@@ -89,7 +89,7 @@ class LocalNodeGroups:
             if there + count > found.max_size:
                 raise GroupsError(f"size increase too large, desired: {there + count} max: {found.max_size}")
             if len(config.nodes) + count > MAX_MEMBERS:
-                raise GroupsError(f"a cluster on one machine has {MAX_MEMBERS} nodes at most")
+                raise GroupsError(f"a cluster on one machine can have at most {MAX_MEMBERS} nodes")
             for _ in range(count):
                 name = f"node-{group}-{generate.suffix(self._host.rng)}"
                 node = config.next_node(name, cpus=found.cpus, memory_bytes=found.memory_bytes)
@@ -100,7 +100,7 @@ class LocalNodeGroups:
 
         new: list[str] = []
         await self._change(grow)
-        log.info("nodes are started", group=group, nodes=",".join(new))
+        log.info("adding nodes", group=group, nodes=",".join(new))
         self._spawn(self._take_effect())
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
@@ -109,7 +109,7 @@ class LocalNodeGroups:
             staying = {item.name: item for item in _staying(config, group)}
             for name in names:
                 if name not in staying:
-                    raise GroupsError(f"{name} is no node of group {group}")
+                    raise GroupsError(f"{name} is not a node of group {group}")
             started = [name for name in names if self._has_started(name)]
             if started and len(staying) - len(names) < found.min_size:
                 raise GroupsError(f"min size reached, nodes will not be deleted: {found.min_size}")
@@ -118,13 +118,13 @@ class LocalNodeGroups:
             return config
 
         await self._change(shrunk)
-        log.info("nodes are removed", group=group, nodes=",".join(names))
+        log.info("removing nodes", group=group, nodes=",".join(names))
         self._spawn(self._take_effect())
 
     async def decrease_target(self, group: str, count: int) -> None:
         self._group(self._config(), group)
         raise GroupsError(
-            f"every node of group {group} that was asked for is there: none of {count} can be taken back"
+            f"cannot decrease the target size of group {group} by {count}: all requested nodes already exist"
         )
 
     # ---- how it is done
@@ -173,7 +173,7 @@ class LocalNodeGroups:
             await self._reload()
         except Exception as error:
             # The supervisor retries at its next reconciliation.
-            log.error("a changed configuration is not in force", error=error)
+            log.error("cannot apply the changed configuration", error=error)
 
 
 @contextlib.contextmanager

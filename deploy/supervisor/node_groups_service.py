@@ -93,7 +93,7 @@ def methods(groups: Groups) -> Methods:
 
 def _check_count(count: int) -> None:
     if count <= 0:
-        raise RpcError(Code.INVALID_ARGUMENT, f"a number of nodes must be positive, not {count}")
+        raise RpcError(Code.INVALID_ARGUMENT, f"the number of nodes must be positive, not {count}")
 
 
 def _answering(handler: Callable[[bytes], Awaitable[Message]]) -> Unary:
@@ -101,7 +101,7 @@ def _answering(handler: Callable[[bytes], Awaitable[Message]]) -> Unary:
         try:
             return (await handler(body)).SerializeToString()
         except DecodeError:
-            raise RpcError(Code.INVALID_ARGUMENT, "not a request") from None
+            raise RpcError(Code.INVALID_ARGUMENT, "cannot decode the request") from None
         except GroupsError as error:
             code = Code.ABORTED if error.busy else Code.FAILED_PRECONDITION
             raise RpcError(code, str(error)) from None

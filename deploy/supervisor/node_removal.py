@@ -63,10 +63,10 @@ class NodeRemovals:
                 await config_change.amend(self._layout, lambda config: config.without_node(name))
                 await self._reload()
             except (ApiError, ConfigError, config_change.BusyError, netns.CommandError, OSError) as error:
-                log.warning("a node is not removed yet", node=name, error=error)
+                log.warning("cannot remove node; will retry", node=name, error=error)
                 await asyncio.sleep(RETRY_S)
             else:
-                log.info("a node is removed", node=name)
+                log.info("removed node", node=name)
                 return
 
     async def _delete_object(self, name: str) -> None:
@@ -92,4 +92,4 @@ class NodeRemovals:
                 os.unlink(path)
         group = self._layout.node_cgroup(name)
         if not cgroups.remove(group):
-            raise BlockingIOError(f"processes in control group {group} have not ended yet")
+            raise BlockingIOError(f"processes in cgroup {group} have not exited yet")

@@ -32,13 +32,13 @@ def end(layout: Layout, specs: Iterable[Process], adoptees: Collection[int]) -> 
         pids = [pid for pid in _pids() if pid not in adoptees and _is_marked(pid, marks)]
         pids = [pid for pid in pids if children.parent(pid) not in adoptees]
         for pid in pids:
-            log.warning("ended, as nobody noted its start", pid=pid)
+            log.warning("killed an unrecorded process of the previous supervisor", pid=pid)
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
         return not pids
 
     if not wait_until(gone, time_limits.attempt_s(END_S)):
-        log.error("processes of the supervisor before this one do not end")
+        log.error("processes of the previous supervisor did not exit")
 
 
 def _mark(spec: Process) -> Sequence[str]:

@@ -58,7 +58,7 @@ class Spawner:
             try:
                 return zygote.spawn(line, namespace=spec.namespace, log=output, sockets=sockets)
             except children.SpawnError as error:
-                log.warning("executed instead", process=spec.name, error=error)
+                log.warning("cannot fork from the zygote; using exec", process=spec.name, error=error)
         return children.spawn(
             line, namespace=spec.namespace, log=output, sockets=sockets, environment=self.environment
         )
@@ -70,7 +70,7 @@ class Spawner:
             try:
                 return zygote.boot(spec_file, errors)
             except children.SpawnError as error:
-                log.warning("executed instead", node=spec_file, error=error)
+                log.warning("cannot fork from the zygote; using exec", node=spec_file, error=error)
         return node.boot(spec_file, errors)
 
     def output(self, spec: Process) -> str:

@@ -204,7 +204,7 @@ class Supervisor:
         """Reload the configuration and reconcile the cluster with it."""
         found = cluster.load(self.layout)
         if found is None:
-            raise cluster.ConfigError("there is no configuration")
+            raise cluster.ConfigError("the cluster's configuration file is missing")
         self.config, self.topology = found, topology_of(self.layout, found)
         self._node_removals.attend(found)
         await self._reconcile({})
@@ -285,7 +285,7 @@ class Supervisor:
         fresh = any(spec.name not in self.units and spec.name not in adoptable for spec in first)
         for spec in first:
             self._begin(spec.name, spec.stop_order, self._process_hooks(spec), adoptable)
-        self._step("store and API server started")
+        self._step("etcd and API server started")
         booting = [name for name in nodes if name not in self.units]
         for name in booting:
             if fresh and name not in adoptable:
@@ -356,7 +356,7 @@ class Supervisor:
         try:
             links.reassert(self.layout, self.config)
         except (fault.FaultError, netns.CommandError, OSError) as error:
-            log.error("faults of links are not in force", error=error)
+            log.error("cannot reapply network faults", error=error)
 
     def _node_hooks(self, item: NodeConfig) -> Hooks:
         topology = self.topology
@@ -369,7 +369,7 @@ class Supervisor:
             pid = await asyncio.to_thread(node.start, self.layout, self.config, topology, item, self._spawner.boot)
             running = children.watch(pid)
             if running is None:
-                raise node.BootError(f"{item.name} ended at once; see {self.layout.log(item.name)}")
+                raise node.BootError(f"{item.name} exited immediately; see {self.layout.log(item.name)}")
             self._images.start(item.name)
             return running
 
@@ -403,7 +403,7 @@ class Supervisor:
             fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError:
             os.close(fd)
-            raise AlreadyRunning(f"cluster {self.config.name!r} has a supervisor") from None
+            raise AlreadyRunning(f"cluster {self.config.name!r} already has a running supervisor") from None
         os.ftruncate(fd, 0)
         os.pwrite(fd, f"{os.getpid()}\n".encode(), 0)
         with open(self.layout.pid_file, "w", encoding="ascii") as file:
@@ -458,7 +458,7 @@ class Supervisor:
         for item in self.config.nodes:
             cgroups.kill(self.layout.node_cgroup(item.name))
         if not cgroups.remove(self.layout.cgroup):
-            log.warning("some control groups are still in use", group=self.layout.cgroup)
+            log.warning("some cgroups are still in use", group=self.layout.cgroup)
 
     def _step(self, name: str) -> None:
         self.steps.append((name, round(asyncio.get_running_loop().time() - self._begun_s, 3)))

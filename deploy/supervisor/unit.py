@@ -98,7 +98,9 @@ class Unit:
             self._task.cancel()
         _, pending = await asyncio.wait([self._task], timeout=grace_s)
         if pending:
-            log.warning("does not end, killed", process=self.name, grace_s=grace_s)
+            log.warning(
+                "process did not exit within its grace period; killing it", process=self.name, grace_s=grace_s
+            )
             self._stop_signal = signal.SIGKILL
             if self.running is not None:
                 self._signal(self.running, signal.SIGKILL)
@@ -157,4 +159,4 @@ class Unit:
         try:
             await self._hooks.ended()
         except Exception as error:
-            log.error("cannot tidy up", process=self.name, error=error)
+            log.error("cannot clean up after the process exited", process=self.name, error=error)

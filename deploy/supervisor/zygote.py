@@ -101,7 +101,7 @@ class Zygote:
                 return Running(pid, children.start_ticks(pid), syscalls.pidfd_open(pid), numbers)
             except (OSError, ValueError, KeyError) as error:
                 self._end()
-                raise SpawnError(f"{forked.module_of(arguments)}: no fork: {error!r}") from None
+                raise SpawnError(f"{forked.module_of(arguments)}: cannot fork: {error!r}") from None
 
     def close(self) -> None:
         """Stop the zygote. The processes that it forked keep running."""

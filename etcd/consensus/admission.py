@@ -138,7 +138,7 @@ class Admission:
     def changed(self) -> None:
         """Send all peers a new introduction, after a membership change or a new mark."""
         if self._membership.has_folder_of_another(self._label):
-            self._fail(DiskLost(f"{self._folder} is the folder of another member than {self._label}"))
+            self._fail(DiskLost(f"the data directory {self._folder} belongs to a member other than {self._label}"))
             return
         for peer in list(self._linked):
             self._introduce(peer)
@@ -158,8 +158,8 @@ class Admission:
     def _explain(self) -> None:
         if not self._raft.begun:
             log.warning(
-                "this member's folder is new: it stands by until other members let it in; those that have data do so "
-                "once more than half of all members are there without it",
+                "this member's data directory is new, so it waits for other members to admit it; members with data "
+                "do so once a majority is running without it",
                 folder=self._folder,
                 linked=",".join(self._linked),
             )
@@ -213,7 +213,7 @@ class Admission:
         if self._standings.get(peer) is not Standing.REFUSED:
             self._standings[peer] = Standing.REFUSED
             self._raft.disconnected(peer)
-            log.error("a member runs a release that cannot follow changed members; it is not heard", peer=peer)
+            log.error("ignoring a member whose release does not support membership changes", peer=peer)
         return True
 
     def _leave(self, peer: str, voters: int) -> None:
@@ -223,7 +223,12 @@ class Admission:
         """
         self._farewells[peer] = None
         if 2 * len(self._farewells) > voters:
-            self._fail(Removed(f"{self._label} was removed from the cluster; its folder {self._folder} is of no use"))
+            self._fail(
+                Removed(
+                    f"{self._label} was removed from the cluster; its data directory {self._folder} is no longer "
+                    "usable"
+                )
+            )
 
     def _hear(self, peer: str, introduction: messages.Introduction) -> None:
         identity = self._identity
@@ -311,7 +316,7 @@ class Admission:
                 self._spawn(self._vet(peer))
         elif self._told.get(peer) != introduction.identity:
             self._told[peer] = introduction.identity
-            log.error("a member came back with another data folder; it is not heard", peer=peer)
+            log.error("ignoring a member that came back with a different data directory", peer=peer)
 
     def _recalls(self, introduction: messages.Introduction) -> bool:
         """Return whether a peer can show its last known mark. If it has a newer one, record that."""
@@ -340,7 +345,7 @@ class Admission:
                     await asyncio.sleep(RETRY_S)
                     continue
                 if self._standings.get(peer) is Standing.WAITING and self._said[peer].identity == identity:
-                    log.info("a new member", peer=peer)
+                    log.info("admitted a new member", peer=peer)
                     self._meet({peer: identity})
         finally:
             del self._vetted[peer]
@@ -355,21 +360,21 @@ class Admission:
 
 def _older(name: str, folder: str, peer: str) -> str:
     return (
-        f"{peer} has seen a later state of {name} than that of {folder}: this is an older copy, or another copy runs "
-        f"elsewhere. {_remedy(name)}"
+        f"{peer} has seen a later state of {name} than the one in {folder}: this directory is an older copy, or "
+        f"another copy is running elsewhere. {_remedy(name)}"
     )
 
 
 def _advice(name: str, folder: str, peer: str) -> str:
     return (
-        f"{peer} knows {name} by another data folder than {folder}: this one is new, or a copy without the file "
-        f"`identity`. {_remedy(name)}"
+        f"{peer} knows {name} by a different data directory than {folder}: this one is new, or a copy without the "
+        f"file `identity`. {_remedy(name)}"
     )
 
 
 def _remedy(name: str) -> str:
     return (
-        f"What {name} acknowledged before may be missing here, so it must not take part. Put its last folder back in "
-        f"place of this one, whole, and no older copy. If that is lost, replace {name}: "
-        f"`argosy store replace {name}` with the cluster's --name does, or `etcdctl member remove` and `member add`"
+        f"Writes that {name} acknowledged may be missing here, so it must not rejoin the cluster. Put its most "
+        f"recent data directory back, complete and not an older copy. If that is lost, replace {name} with `argosy "
+        f"store replace {name}` (and the cluster's --name), or with `etcdctl member remove` and `member add`"
     )

@@ -89,8 +89,8 @@ async def join(peers: Peers, config: Config) -> MemberIdentity:
             reasons.append(f"{name}: {found.error}")
         reason = "; ".join(reasons)
         if loop.time() > deadline:
-            raise ValueError(f"no member of the cluster takes this one in: {reason}")
+            raise ValueError(f"no member of the cluster accepts this one: {reason}")
         if reason != told:
-            log.info("waiting to be taken in", reason=reason)
+            log.info("waiting for the cluster to accept this member", reason=reason)
             told = reason
         await asyncio.sleep(RETRY_S)

@@ -48,7 +48,7 @@ class LeadershipTransfer:
             if self._stopped() or not self._raft.is_leader:
                 return
             if name != self._membership.own and await self._transfer(name, HAND_OVER_S):
-                log.info("leadership handed over", to=name)
+                log.info("transferred leadership", to=name)
 
     async def _transfer(self, name: str, within_s: float) -> bool:
         """Ask a member to take over once it has caught up, and return whether it became leader in time."""

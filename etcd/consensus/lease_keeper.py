@@ -85,7 +85,7 @@ class LeaseKeeper:
             await self._reads.barrier()
             await self._revoke(lease_id)
         except StoreError as error:
-            log.debug("a lease is not revoked yet", lease=lease_id, error=error.message)
+            log.debug("cannot revoke lease; will retry", lease=lease_id, error=error.message)
 
     async def keep_alive(self, lease_id: int) -> int:
         """Renew a lease and return its TTL in seconds, or 0 if it does not exist or has expired.

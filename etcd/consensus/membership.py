@@ -116,14 +116,14 @@ class Membership:
             change = members.decode(data)
             self._machine.change_members(change)
         except msgspec.DecodeError as error:
-            log.error("a committed change of members is malformed; every member skips it", error=error)
+            log.error("a committed membership change is malformed; every member skips it", error=error)
             return StoreError(errors.INTERNAL, f"etcdserver: {error}")
         except StoreError as error:
             return error
         if index > self._member.changed_index:
             self._note(msgspec.structs.replace(self._member, changed_index=index, changed_term=term))
         self._count()
-        log.info("the members changed", version=self.table.version, members=",".join(map(_shown, self.table.rows)))
+        log.info("membership changed", version=self.table.version, members=",".join(map(_shown, self.table.rows)))
         self._on_change()
         return index
 

@@ -67,7 +67,7 @@ class PeerRequests:
             elif not self._raft.is_leader:
                 raise errors.not_leader()
             elif answering is None:
-                raise StoreError(errors.UNIMPLEMENTED, f"unknown question {ask.what!r}")
+                raise StoreError(errors.UNIMPLEMENTED, f"unknown peer request {ask.what!r}")
             else:
                 answer.value = await answering(ask.argument)
         except StoreError as error:

@@ -153,7 +153,7 @@ class Link(asyncio.Protocol):
             while len(buffer) - offset >= _HEAD_BYTES:
                 size = int.from_bytes(buffer[offset : offset + _HEAD_BYTES], "little")
                 if size > messages.MAX_FRAME_BYTES:
-                    raise ValueError(f"a message of {size} bytes")
+                    raise ValueError(f"a message of {size} bytes is too large")
                 end = offset + _HEAD_BYTES + size
                 if len(buffer) < end:
                     break
@@ -220,7 +220,7 @@ class Link(asyncio.Protocol):
             self.end(messages.encode(owner.on_find(message)))
             return
         if not isinstance(message, messages.Hello):
-            raise ValueError("no greeting")
+            raise ValueError("the first message is not Hello")
         if message.name in owner.gone and message.cluster_id == owner.cluster_id:
             self.end(owner.gone[message.name])
             return
@@ -234,19 +234,21 @@ class Link(asyncio.Protocol):
     def _check(self, hello: messages.Hello) -> None:
         owner = self._owner
         if hello.cluster_id != owner.cluster_id:
-            raise ValueError(f"{hello.name} belongs to cluster {hello.cluster_id:x}, we to {owner.cluster_id:x}")
+            raise ValueError(
+                f"{hello.name} belongs to cluster {hello.cluster_id:x}, but this member to {owner.cluster_id:x}"
+            )
         if hello.protocol != messages.PROTOCOL:
             raise ValueError(f"{hello.name} speaks protocol {hello.protocol}")
         if hello.to != owner.name or hello.name == owner.name:
-            raise ValueError(f"{hello.name} looks for {hello.to} at the address of {owner.name}")
+            raise ValueError(f"{hello.name} expects {hello.to} at the address of {owner.name}")
         if hello.name not in owner.addresses:
             raise ValueError(
-                f"{hello.name} is no member that {owner.name} knows. If members were changed while it was away, it "
-                f"hears of them from any that it knows; if none of those is left, replace {owner.name}, as after the "
-                "loss of a disk"
+                f"{hello.name} is not a member that {owner.name} knows. If membership changed while {owner.name} "
+                "was down, it learns that from any member it knows; if none of those is left, replace "
+                f"{owner.name}, as after the loss of a disk"
             )
         if self.peer and hello.name != self.peer:
-            raise ValueError(f"{hello.name} answers at the address of {self.peer}")
+            raise ValueError(f"{hello.name} responded at the address of {self.peer}")
         self._check_certificate(hello.name, owner.certificates.get(hello.name, hello.name))
 
     def _check_certificate(self, peer: str, wanted: str) -> None:
@@ -259,7 +261,7 @@ class Link(asyncio.Protocol):
         assert self._transport is not None
         names = certificate_names(self._transport.get_extra_info("peercert"))
         if (wanted not in names) if wanted else any(name in self._owner.certificates.values() for name in names):
-            raise ValueError(f"{peer} shows a certificate of {names}")
+            raise ValueError(f"{peer} presented a certificate for {names}")
 
 
 class TcpPeers:
@@ -351,19 +353,19 @@ class TcpPeers:
             try:
                 names = certificate_names(writer.get_extra_info("peercert"))
                 if self.tls is not None and name not in names:
-                    raise ValueError(f"{name} shows a certificate of {names}")
+                    raise ValueError(f"{name} presented a certificate for {names}")
                 data = messages.encode(question)
                 writer.write(len(data).to_bytes(_HEAD_BYTES, "little") + data)
                 size = int.from_bytes(await reader.readexactly(_HEAD_BYTES), "little")
                 if size > messages.MAX_FRAME_BYTES:
-                    raise ValueError(f"a message of {size} bytes")
+                    raise ValueError(f"a message of {size} bytes is too large")
                 answer = messages.decode(await reader.readexactly(size))
             except EOFError:
-                raise ValueError(f"{name} does not answer: does it run an older release?") from None
+                raise ValueError(f"{name} did not respond; it may run an older release") from None
             finally:
                 writer.close()
         if not isinstance(answer, messages.Found):
-            raise ValueError(f"{name} answers something else")
+            raise ValueError(f"{name} sent an unexpected response")
         return answer
 
     def send(self, peer: str, data: bytes) -> bool:
@@ -372,7 +374,7 @@ class TcpPeers:
             self._failed(peer)
             return False
         if link.buffered_bytes() > MAX_BUFFER_BYTES:
-            log.warning("closing a link: the peer does not read", peer=self.shown(peer))
+            log.warning("closing a link: the peer is not reading", peer=self.shown(peer))
             link.abort()
             self._failed(peer)
             return False
@@ -465,7 +467,7 @@ class TcpPeers:
                 # With TLS 1.3 the client's handshake completes before the server checks its certificate.
                 text = ""
                 if not link.ready and not link.was_refused:
-                    text = "it ended the link without a greeting; does it trust our certificate?"
+                    text = "the peer closed the connection before Hello; it may not trust this member's certificate"
             except (OSError, TimeoutError) as error:
                 text = f"{type(error).__name__}: {message_of(error)}"
             if text and text != last_error:
@@ -491,4 +493,6 @@ class TcpPeers:
             return
         # asyncio does not report which handshakes failed or why. Repeated failures are logged once.
         self._accepted.pop(link, None)
-        self.tell("somebody's TLS handshake failed; is its certificate, or ours, of another cluster?")
+        self.tell(
+            "an incoming TLS handshake failed; the peer's certificate or this member's may belong to another cluster"
+        )

@@ -99,7 +99,7 @@ class Reconfiguration:
                 self._check(change)
                 await self._prepare(change)
                 if change.kind == REMOVE and change.id == self._machine.member_id:
-                    log.info("this member leads and is to be removed: it hands over first")
+                    log.info("transferring leadership before this member is removed")
                     await self._hand_over()
                     raise _Elsewhere
                 if (logged := self._propose(change)) is not None:
@@ -120,7 +120,9 @@ class Reconfiguration:
         """
         older = [peer for peer in self._older() if self._membership.id_of(peer) != change.id]
         if older:
-            text = f"{', '.join(older)} must run this release first: an older one cannot follow changed members"
+            text = (
+                f"upgrade {', '.join(older)} to this release first: older releases do not support membership changes"
+            )
             raise StoreError(errors.FAILED_PRECONDITION, f"etcdserver: {text}")
         if change.kind == ADD:
             if problem := self._config.alone():
@@ -129,7 +131,8 @@ class Reconfiguration:
                 await self._listen()
             except OSError as error:
                 raise StoreError(
-                    errors.FAILED_PRECONDITION, f"etcdserver: nobody could join: {message_of(error)}"
+                    errors.FAILED_PRECONDITION,
+                    f"etcdserver: cannot open the peer port for a new member: {message_of(error)}",
                 ) from None
 
     def _propose(self, change: MemberChange) -> asyncio.Future[int] | None:

@@ -92,7 +92,7 @@ class RpcPeers:
 
         def lose() -> None:
             if not answer.done():
-                answer.set_exception(OSError(f"{name} is not there"))
+                answer.set_exception(OSError(f"{name} is unreachable"))
 
         inbox = self._network.listen(address, METHOD, messages.encode(question), take, lose)
         try:
@@ -140,7 +140,7 @@ class RpcPeers:
             outbox.put(self._gone[hello.name])
             return
         if hello.cluster_id != self._cluster_id or hello.to != self._name or hello.name not in self._addresses:
-            outbox.finish(RpcError(Code.PERMISSION_DENIED, "of another cluster"))
+            outbox.finish(RpcError(Code.PERMISSION_DENIED, "not a member of this cluster"))
             return
         old = self._outboxes.get(hello.name)
         if old is not None:

@@ -51,12 +51,12 @@ class NospaceAlarm:
         if not raised and (full or free_bytes < need_bytes):
             self._is_ours = True
             if not self._is_told:
-                log.error("out of space: writes are refused", free_bytes=free_bytes, used_bytes=used_bytes)
+                log.error("out of space; rejecting writes", free_bytes=free_bytes, used_bytes=used_bytes)
             self._is_told = True
             self._propose(pb.AlarmRequest.ACTIVATE)
         elif raised and self._is_ours and not full and free_bytes > 2 * need_bytes:
             if self._is_told:
-                log.info("space again: writes are taken", free_bytes=free_bytes)
+                log.info("space is available again; accepting writes", free_bytes=free_bytes)
             self._is_told = False
             self._propose(pb.AlarmRequest.DEACTIVATE)
         elif not raised:

@@ -48,7 +48,9 @@ def read(bucket: Callable[[bytes], Iterable[tuple[bytes, bytes]]]) -> bytes:
     if own and users_pb2.Users.FromString(own).revision == int.from_bytes(auth.get(REVISION, b""), "big"):
         return own
     if auth.get(ENABLED) == b"\x01":
-        raise NotBolt("authentication is enabled in it by etcd, whose passwords Argosy's store cannot check")
+        raise NotBolt(
+            "it has authentication enabled by upstream etcd, whose password hashes Argosy's etcd cannot verify"
+        )
     return b""
 
 

@@ -32,7 +32,7 @@ class BoltReader:
             raise NotBolt("it is not a bbolt file")
         _, self._page_bytes, root, self._pages = max(found)
         if self._pages * self._page_bytes > size_bytes:
-            raise NotBolt(f"it is cut short: {size_bytes} bytes of {self._pages * self._page_bytes}")
+            raise NotBolt(f"it is truncated: {size_bytes} bytes of {self._pages * self._page_bytes}")
         self._buckets = {name: value for name, value, flags in self._tree(root) if flags & bolt.IS_BUCKET}
 
     def bucket(self, name: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -63,7 +63,7 @@ class BoltReader:
                 return max([key for key, _, _ in self._leaf(data, number)], default=None) if data else None
             number = self._branch(data, number)[-1]
             data, kind = self._page(number)
-        raise NotBolt("its pages go round in a circle")
+        raise NotBolt("its pages form a cycle")
 
     def _tree(self, root: int) -> Iterator[tuple[bytes, bytes, int]]:
         """Yield the key, value and flags of every leaf element in the tree under page `root`."""
@@ -76,7 +76,7 @@ class BoltReader:
                 continue
             left -= 1
             if left < 0 or len(levels) > _MOST_LEVELS:
-                raise NotBolt("its pages go round in a circle")
+                raise NotBolt("its pages form a cycle")
             data, kind = self._page(number)
             if kind == bolt.LEAF:
                 yield from self._leaf(data, number)
@@ -88,7 +88,7 @@ class BoltReader:
             raise NotBolt(f"there is no page {number}")
         data = self._file.pread(self._page_bytes, number * self._page_bytes)
         if len(data) < self._page_bytes:
-            raise NotBolt(f"page {number} is cut short")
+            raise NotBolt(f"page {number} is truncated")
         own, kind, _, further = bolt.PAGE.unpack_from(data)
         if own != number or kind not in (bolt.LEAF, bolt.BRANCH) or number + further >= self._pages:
             raise NotBolt(f"page {number} is damaged")
@@ -141,7 +141,7 @@ def _meta(file: File, place: int) -> tuple[int, int, int, int] | None:
     if magic != bolt.MAGIC or data[-bolt.CHECKSUM.size :] != bolt.checksum(body):
         return None
     if version != bolt.VERSION:
-        raise NotBolt(f"it is a bbolt file of version {version}; {bolt.VERSION} can be read")
+        raise NotBolt(f"it is a bbolt file of version {version}; only version {bolt.VERSION} is supported")
     if not _LEAST_PAGE_BYTES <= page_bytes <= _MOST_PAGE_BYTES or place not in (0, page_bytes):
         return None
     return transaction, page_bytes, root, pages

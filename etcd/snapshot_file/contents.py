@@ -94,7 +94,7 @@ class Contents:
             revision, separator, _ = buckets.REVISION.unpack_from(place)
             mark = place[buckets.REVISION.size :]
             if separator != buckets.SEPARATOR or mark not in (b"", buckets.TOMBSTONE):
-                raise NotBolt(f"{place!r} is no revision")
+                raise NotBolt(f"{place!r} is not a valid revision key")
             kv = pb.KeyValue.FromString(encoded)
             if not kv.key:
                 continue  # `etcdutl snapshot restore --bump-revision` writes an entry without a key
@@ -131,4 +131,4 @@ def _check_digest(file: File, size_bytes: int) -> None:
     for place in range(0, size_bytes, _PIECE_BYTES):
         digest.update(file.pread(min(_PIECE_BYTES, size_bytes - place), place))
     if digest.digest() != file.pread(_DIGEST_BYTES, size_bytes):
-        raise NotBolt("it is damaged: its SHA-256 is another")
+        raise NotBolt("it is damaged: its SHA-256 does not match")

@@ -31,7 +31,7 @@ def begin(disk: Disk, config: Config, wal: Wal) -> None:
     if not path:
         return
     if len(wal):
-        log.info("there is data already: the initial snapshot is not read", folder=config.data_dir)
+        log.info("the data directory already has data; ignoring the initial snapshot", folder=config.data_dir)
         return
     file = disk.open(path)
     try:
@@ -60,7 +60,7 @@ def begin(disk: Disk, config: Config, wal: Wal) -> None:
     disk.rename(f"{folder}/writing.tmp", f"{folder}/snapshot")
     disk.sync_dir(folder)
     wal.reset(entries)
-    log.info("begun with a snapshot", file=path, revision=contents.revision)
+    log.info("restored the initial snapshot", file=path, revision=contents.revision)
 
 
 def begin_folder(disk: Disk, config: Config) -> None:

@@ -222,7 +222,7 @@ class History:
     def _begin_with(self, item: Item) -> None:
         """Load a version from before the compacted revision, without recording it as a change."""
         if item.version == 0 or item.key in self.current:
-            raise ValueError("versions before the compacted revision are not one a key")
+            raise ValueError("a key has a tombstone or several versions before the compacted revision")
         self.current[item.key] = item
         self._live.add(item.key)
         self.size_bytes += len(item.encoded)

@@ -101,7 +101,9 @@ class Table(msgspec.Struct, array_like=True, frozen=True):
                     raise errors.member_not_learner()
                 rows = _replaced(rows, old, msgspec.structs.replace(old, is_learner=False))
             else:
-                raise errors.StoreError(errors.UNIMPLEMENTED, f"etcdserver: unknown change of members {change.kind}")
+                raise errors.StoreError(
+                    errors.UNIMPLEMENTED, f"etcdserver: unknown kind of membership change {change.kind}"
+                )
         return Table(rows, removed, self.version + 1)
 
     def named(self, member_id: int, name: str) -> Table:

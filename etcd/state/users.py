@@ -283,4 +283,6 @@ def _messages(held: Permissions) -> list[pb.Permission]:
 
 def _require_room(names: Sized) -> None:
     if len(names) >= MAX_NAMES:
-        raise errors.StoreError(errors.RESOURCE_EXHAUSTED, f"etcdserver: more than {MAX_NAMES} are not supported")
+        raise errors.StoreError(
+            errors.RESOURCE_EXHAUSTED, f"etcdserver: more than {MAX_NAMES} users or roles are not supported"
+        )

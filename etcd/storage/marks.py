@@ -96,7 +96,7 @@ class Marks:
             if error is None:
                 done()
             else:
-                log.warning("a mark is not noted", error=error)
+                log.warning("cannot write the marks file", error=error)
 
         self._submit(lambda: slots.write(self._file, notes), written)
 

@@ -26,5 +26,5 @@ def fit(wal: Wal, head: Head | None) -> None:
         return
     behind = last[1] + 1 - wal.first_index if wal.term_at(last[1]) == last[2] else len(wal)
     kept = [wal[at] for at in range(behind, len(wal))]
-    log.warning("the log starts anew from the leader's snapshot", index=last[1], kept=len(kept))
+    log.warning("restarting the log from the leader's snapshot", index=last[1], kept=len(kept))
     wal.reset([prev, last, *kept])

@@ -39,7 +39,7 @@ def write(file: File, value: Numbered) -> None:
     """Write a value to its slot and sync it. Raises OSError if it is too large or the write fails."""
     data = msgspec.json.encode(value)
     if _HEAD.size + len(data) > SLOT_BYTES:
-        raise OSError("the members' names are too long for what a member notes of them")
+        raise OSError("the member names are too long to record in the data directory")
     slot = _HEAD.pack(len(data), zlib.crc32(data)) + data
     file.pwrite(slot.ljust(SLOT_BYTES, b"\0"), value.number % 2 * SLOT_BYTES)
     file.datasync()

@@ -91,7 +91,9 @@ def read(disk: Disk, path: str, cluster_id: int, recent_bytes: int = RECENT_BYTE
         frames = _frames(path, file)
         head = msgspec.msgpack.decode(next(frames, b""), type=Head)
         if head.format not in (PLAIN, EXTENDED) or head.cluster_id != cluster_id:
-            raise SnapshotCorrupt(f"{path}: of another format or cluster ({head.format}, {head.cluster_id:x})")
+            raise SnapshotCorrupt(
+                f"{path}: has an unknown format or belongs to another cluster ({head.format}, {head.cluster_id:x})"
+            )
         history = History(recent_bytes)
         history.load(head.revision, head.compacted, _versions(path, frames))
         return LoadedSnapshot(head, history)
@@ -111,7 +113,7 @@ def _versions(path: str, frames: Iterator[bytes]) -> Iterator[bytes]:
         versions = msgspec.msgpack.decode(frame, type=tuple[int, list[bytes]])[1]
         count += len(versions)
         yield from versions
-    raise SnapshotCorrupt(f"{path}: cut short")
+    raise SnapshotCorrupt(f"{path}: truncated")
 
 
 def _frames(path: str, file: File) -> Iterator[bytes]:
@@ -309,7 +311,7 @@ class Snapshots:
             self._drop_incoming()
             return self._accept(path)
         except (OSError, SnapshotCorrupt) as error:
-            log.error("cannot take the leader's snapshot", error=error)
+            log.error("cannot install the leader's snapshot", error=error)
             self._drop_incoming()
             return False
 
@@ -319,7 +321,7 @@ class Snapshots:
             return False
         self._generation += 1
         self._publish(path, loaded.head)
-        log.info("took a snapshot from the leader", index=loaded.head.last[1], revision=loaded.head.revision)
+        log.info("installed a snapshot from the leader", index=loaded.head.last[1], revision=loaded.head.revision)
         self._restore(loaded)
         return True
 

@@ -191,7 +191,7 @@ class Wal(Entries):
             index = self.first_index + at
             if index <= self.committed():
                 error = OSError(
-                    f"a leader wants committed entries gone, from {index} on; the cluster is inconsistent"
+                    f"a leader is truncating committed entries from index {index} on; the cluster is inconsistent"
                 )
                 self._fail(error)
                 raise WalFailed(str(error))
@@ -304,7 +304,7 @@ class Wal(Entries):
         self.since_snapshot_bytes += len(data) + _RECORD_BYTES
         self._buffered_bytes += len(data)
         if self._buffered_bytes > MAX_BUFFERED_BYTES:
-            self._fail(OSError("the disk is too slow: too many bytes wait to be written"))
+            self._fail(OSError("the disk is too slow: too much data is waiting to be written"))
 
     def _take(self) -> _SyncGroup:
         buffer, self._buffer = self._buffer, []
@@ -449,8 +449,9 @@ class Wal(Entries):
             raise WalCorrupt(f"{path}: the segment's header is damaged")
         if owner_id != self._owner_id:
             raise OtherOwner(
-                f"{path} was made with another --name, --initial-cluster or --cluster-token. Start this member with "
-                "those of before. `etcdctl member` changes members, flags do not; a new member needs an empty folder"
+                f"{path} was created with a different --name, --initial-cluster or --cluster-token. Start this "
+                "member with the original values. Change members with `etcdctl member`, not with flags; a new "
+                "member needs an empty data directory"
             )
         return int(number)
 

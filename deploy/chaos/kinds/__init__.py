@@ -35,4 +35,4 @@ def kind_of(name: str) -> Kind:
     for kind in ALL:
         if kind.name == name:
             return kind
-    raise FaultError(f"there is no fault {name!r}; there are: {', '.join(kind.name for kind in ALL)}")
+    raise FaultError(f"unknown fault kind {name!r}; valid kinds: {', '.join(kind.name for kind in ALL)}")

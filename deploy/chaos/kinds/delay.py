@@ -21,12 +21,12 @@ class Delay:
     def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
         delay_ms, jitter_ms = float(fault.settings["delay_ms"]), float(fault.settings.get("jitter_ms") or 0)
         if not 0 < delay_ms <= MOST_MS:
-            raise FaultError(f"a delay of {delay_ms:g} ms: more than 0 and up to {MOST_MS:g}")
+            raise FaultError(f"invalid delay of {delay_ms:g} ms: must be more than 0 and at most {MOST_MS:g}")
         if not 0 <= jitter_ms <= delay_ms:
-            raise FaultError(f"a jitter of {jitter_ms:g} ms: up to the delay, {delay_ms:g} ms")
+            raise FaultError(f"invalid jitter of {jitter_ms:g} ms: must be between 0 and the delay, {delay_ms:g} ms")
         members = list(dict.fromkeys(cluster.member(name) for name in fault.targets))
         if not members:
-            raise FaultError("whose link is to be slow?")
+            raise FaultError("name at least one component whose link to delay")
         one_way = bool(fault.settings.get("one_way"))
         settings = {"delay_ms": delay_ms, "jitter_ms": jitter_ms, "members": members, "one_way": one_way}
         return replace(fault, settings=settings)
@@ -43,7 +43,7 @@ class Delay:
     def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
         lan = cluster.layout.namespace("lan")
         how = "netem on both ends of" if links.has_netem(lan) else "a relay (this kernel has no netem) on"
-        return [f"{how} the cable {cable(member)}" for member in fault.settings["members"]]
+        return [f"{how} the veth {cable(member)}" for member in fault.settings["members"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
         links.sync(cluster, fault.settings["members"])

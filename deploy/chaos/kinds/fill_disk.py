@@ -29,7 +29,7 @@ class FillDisk:
     def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
         percent = float(fault.settings.get("percent") or 100.0)
         if not 0 < percent <= 100:
-            raise FaultError(f"a disk {percent:g} % full: up to 100")
+            raise FaultError(f"invalid disk usage of {percent:g} %: must be more than 0 and at most 100")
         filled: list[str] = []
         controlled: list[str] = []
         for target in fault.targets:
@@ -38,8 +38,8 @@ class FillDisk:
                 folder = disks.of_node(cluster.layout, found.name)
                 if not disks.is_own(folder):
                     raise FaultError(
-                        f"{found.name} shares this machine's disk, which is not filled for it; "
-                        "`argosy up --node-disk 4Gi` gives each node one of its own"
+                        f"cannot fill the disk of {found.name}, because it shares this machine's disk; `argosy up "
+                        "--node-disk 4Gi` gives each node its own"
                     )
                 filled.append(folder)
                 continue
@@ -48,11 +48,13 @@ class FillDisk:
             if disks.is_own(folder):
                 filled.append(folder)
             elif percent < 100:
-                raise FaultError(f"{found.name} has no disk of its own (--store-disk) that could be partly full")
+                raise FaultError(
+                    f"cannot partly fill the disk of {found.name}: it has no disk of its own (see --store-disk)"
+                )
             else:
                 controlled.append(found.name)
         if not filled and not controlled:
-            raise FaultError("whose disk is to be full?")
+            raise FaultError("name at least one node or etcd member whose disk to fill")
         for folder in filled:
             if percent < 100 and not room(folder, percent):
                 raise FaultError(f"the disk at {folder} is already more than {percent:g} % full; raise --percent")
@@ -68,7 +70,7 @@ class FillDisk:
         result = []
         for folder in fault.settings["filled"]:
             wanted = room(folder, fault.settings["percent"])
-            result.append(f"make {folder}/{FILE}-… of {wanted >> 20} MiB")
+            result.append(f"create {folder}/{FILE}-… of {wanted >> 20} MiB")
         return result + [f"write {cluster.layout.controls_file(name)}" for name in fault.settings["controlled"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:

@@ -31,8 +31,8 @@ class Kill:
             cluster.process(name)
         hold = bool(fault.settings.get(HOLD)) or bool(fault.until_s)
         if hold and SUPERVISOR in names:
-            how = f"`argosy up{which(cluster.config.name)}` does that"
-            raise FaultError(f"the supervisor is not started again by itself: {how}")
+            how = f"start it with `argosy up{which(cluster.config.name)}`"
+            raise FaultError(f"healing cannot restart the supervisor; kill it without a hold or duration, then {how}")
         return replace(fault, targets=names, settings={HOLD: hold})
 
     def lasts(self, fault: Fault) -> bool:
@@ -45,7 +45,7 @@ class Kill:
         result = []
         for name in fault.targets:
             if fault.settings[HOLD]:
-                result.append(f"make {cluster.layout.hold_file(name)}, so that {name} is not started")
+                result.append(f"create {cluster.layout.hold_file(name)}, so that {name} is not restarted")
             result.append(f"SIGKILL to {name}, pid {cluster.process(name)[0]}")
         return result
 

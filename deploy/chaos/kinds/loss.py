@@ -17,11 +17,11 @@ class Loss:
     def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
         percent = float(fault.settings["percent"])
         if not 0 < percent <= 100:
-            raise FaultError(f"a loss of {percent:g} %: between 0 and 100")
+            raise FaultError(f"invalid loss of {percent:g} %: must be more than 0 and at most 100")
         members = list(dict.fromkeys(cluster.member(name) for name in fault.targets))
         others = list(dict.fromkeys(cluster.member(name) for name in fault.settings.get("others") or ()))
         if not members:
-            raise FaultError("whose link is to lose something?")
+            raise FaultError("name at least one component whose packets to drop")
         if set(members) & set(others):
             raise FaultError(f"{words(sorted(set(members) & set(others)))} is on both sides")
         one_way = bool(fault.settings.get("one_way"))
@@ -32,7 +32,7 @@ class Loss:
         return True
 
     def describe(self, fault: Fault) -> str:
-        what = "of what is sent by" if fault.settings["one_way"] else "lost at"
+        what = "lost outbound at" if fault.settings["one_way"] else "lost at"
         others = f" with {words(fault.settings['others'])}" if fault.settings["others"] else ""
         return f"{fault.settings['percent']:g} % {what} {words(fault.settings['members'])}{others}"
 

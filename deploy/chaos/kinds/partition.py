@@ -23,7 +23,7 @@ class Partition:
         if len(groups) == 1:
             groups.append([member for member in cluster.members() if member not in groups[0]])
         if not all(groups):
-            raise FaultError("a group of a partition is empty")
+            raise FaultError("every group of a partition needs at least one component")
         seen: dict[str, int] = {}
         for number, group in enumerate(groups):
             for member in group:

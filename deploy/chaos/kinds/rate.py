@@ -21,10 +21,10 @@ class Rate:
     def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
         bits_per_s = int(fault.settings["bits_per_s"])
         if bits_per_s < LEAST_BITS_PER_S:
-            raise FaultError(f"a rate of {bits_per_s} bit/s: {LEAST_BITS_PER_S} at least")
+            raise FaultError(f"invalid rate of {bits_per_s} bit/s: must be at least {LEAST_BITS_PER_S}")
         members = list(dict.fromkeys(cluster.member(name) for name in fault.targets))
         if not members:
-            raise FaultError("whose link is to be narrow?")
+            raise FaultError("name at least one component whose bandwidth to limit")
         one_way = bool(fault.settings.get("one_way"))
         return replace(fault, settings={"bits_per_s": bits_per_s, "members": members, "one_way": one_way})
 
@@ -38,7 +38,7 @@ class Rate:
     def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
         way = links.Way(bits_per_s=fault.settings["bits_per_s"])
         how = " ".join(links.qdisc(way, netem=links.has_netem(cluster.layout.namespace("lan"))))
-        return [f"{how} on the cable {cable(member)}" for member in fault.settings["members"]]
+        return [f"{how} on the veth {cable(member)}" for member in fault.settings["members"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
         links.sync(cluster, fault.settings["members"])

@@ -20,7 +20,9 @@ class Restart:
     def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
         names = cluster.names(fault.targets)
         if SUPERVISOR in names:
-            raise FaultError("the supervisor ends the whole cluster in order when it is told to end; kill it instead")
+            raise FaultError(
+                "cannot restart the supervisor, because SIGTERM makes it shut down the whole cluster; kill it instead"
+            )
         faults = journal.in_force(cluster.layout)
         paused = {tuple(item) for other in faults if other.kind == Pause.name for item in other.settings["stopped"]}
         for name in names:

@@ -22,10 +22,10 @@ class SkewClock:
     def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
         skew_s = float(fault.settings["skew_s"])
         if not 0 < abs(skew_s) <= 100 * 365 * 86400:
-            raise FaultError(f"a skew of {skew_s:g} s is none, or of more than a century")
+            raise FaultError(f"invalid skew of {skew_s:g} s: must be nonzero and at most a century")
         names = controls.clock_components(cluster, fault.targets)
         if not names:
-            raise FaultError("whose clock is to be wrong?")
+            raise FaultError("name at least one component whose clock to skew")
         return replace(fault, settings={"skew_s": skew_s, "controlled": names})
 
     def lasts(self, fault: Fault) -> bool:

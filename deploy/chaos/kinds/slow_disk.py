@@ -24,10 +24,10 @@ class SlowDisk:
     def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
         sync_ms = float(fault.settings["sync_ms"])
         if not 0 < sync_ms <= MOST_MS:
-            raise FaultError(f"a sync of {sync_ms:g} ms: more than 0 and up to {MOST_MS:g}")
+            raise FaultError(f"invalid sync delay of {sync_ms:g} ms: must be more than 0 and at most {MOST_MS:g}")
         names = [controls.store_member(cluster, target).name for target in fault.targets]
         if not names:
-            raise FaultError("whose disk is to be slow?")
+            raise FaultError("name at least one etcd member whose disk to slow down")
         return replace(fault, settings={"sync_ms": sync_ms, "controlled": names})
 
     def lasts(self, fault: Fault) -> bool:

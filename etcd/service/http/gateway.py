@@ -77,7 +77,7 @@ class Gateway:
             return _plain(405, "Method Not Allowed\n")
         # Browsers send Origin. Without this check, any website could write to an etcd that its visitor can reach.
         if "Origin" in request.headers:
-            return _plain(403, "Web pages are not answered\n")
+            return _plain(403, "Requests from web pages are not allowed\n")
         method = POOL.FindMethodByName(path.lstrip("/").replace("/", "."))
         asked, answered = GetMessageClass(method.input_type), GetMessageClass(method.output_type)
         call = Call(path, _metadata(request), request.remote or "")
@@ -122,7 +122,7 @@ async def _whole(request: web.BaseRequest, most_bytes: int) -> bytes:
     async for chunk in request.content.iter_any():
         content += chunk
         if len(content) > most_bytes:
-            raise RpcError(Code.RESOURCE_EXHAUSTED, f"a request of more than {most_bytes} bytes")
+            raise RpcError(Code.RESOURCE_EXHAUSTED, f"the request is larger than {most_bytes} bytes")
     return bytes(content)
 
 
@@ -135,7 +135,7 @@ async def _messages(request: web.BaseRequest, asked: type[Message]) -> AsyncIter
             yield _read(rest[:end], asked)
             rest = rest[end:]
         if len(rest) > MAX_STREAMED_BYTES:
-            raise RpcError(Code.RESOURCE_EXHAUSTED, f"a request of more than {MAX_STREAMED_BYTES} bytes")
+            raise RpcError(Code.RESOURCE_EXHAUSTED, f"the request is larger than {MAX_STREAMED_BYTES} bytes")
     if rest.strip():
         yield _read(rest, asked)
 
@@ -155,7 +155,7 @@ def _read(content: bytes, asked: type[Message]) -> bytes:
     try:
         found = json.loads(content) if content.strip() else {}
         if not isinstance(found, dict):
-            raise json_format.ParseError("a request is an object")
+            raise json_format.ParseError("the request must be a JSON object")
         request = json_format.ParseDict(found, asked(), descriptor_pool=POOL)
         _check_bytes(found, asked.DESCRIPTOR)
         return request.SerializeToString()
