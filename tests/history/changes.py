@@ -93,7 +93,7 @@ class Operator:
     async def _remove_leader(self) -> bool:
         """It may have lost its office before it was asked."""
         leader = await self._group.leader()
-        return "it hands over first" in await self._take_out(leader)
+        return "transferring leadership before" in await self._take_out(leader)
 
     async def _take_out(self, name: str) -> str:
         """It ends by itself, as one that knows that it was removed; gives what it said since it was to go."""

@@ -101,7 +101,7 @@ def test_no_certificate_or_key_is_taken_alone(process: str) -> None:
 
 
 def test_etcd_tls_files_without_etcd_servers_are_rejected() -> None:
-    with pytest.raises(ConfigError, match="are for https://"):
+    with pytest.raises(ConfigError, match="need https://"):
         external_store.check([], external_store.Files(ca="ca.crt"), uplink=True)
 
 

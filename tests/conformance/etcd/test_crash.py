@@ -249,7 +249,7 @@ def test_a_corrupted_record_is_refused(members: Callable[..., Members]) -> None:
     segment.write_bytes(data)
     cluster.start("m0")
     assert cluster.running["m0"].wait(30) == 3
-    assert "cannot be trusted" in cluster.log("m0").read_text()
+    assert "on disk is corrupt" in cluster.log("m0").read_text()
     assert "is damaged" in cluster.log("m0").read_text()
 
 
@@ -259,8 +259,8 @@ def test_data_of_another_cluster_is_refused(members: Callable[..., Members]) -> 
     cluster.start("m0", token="other")
     assert cluster.running["m0"].wait(30) == 3
     told = cluster.log("m0").read_text()
-    assert "made with another --name, --initial-cluster or --cluster-token" in told
-    assert "cannot be trusted" not in told, "nothing is wrong with it"
+    assert "created with a different --name, --initial-cluster or --cluster-token" in told
+    assert "on disk is corrupt" not in told, "nothing is wrong with it"
 
 
 def test_a_torn_tail_is_cut_off(members: Callable[..., Members]) -> None:
@@ -325,7 +325,7 @@ async def test_member_that_lost_its_data_directory_exits_with_an_explanation(
     cluster.start("m1")
     cluster.start("m2")
     assert await asyncio.to_thread(cluster.running["m1"].wait, 60) == 5
-    assert f"m2 knows m1 by another data folder than {cluster.folder / 'm1'}" in cluster.log("m1").read_text()
+    assert f"m2 knows m1 by a different data directory than {cluster.folder / 'm1'}" in cluster.log("m1").read_text()
     cluster.start("m0")
     assert await stored(channels[0]) == keys
     for channel in channels:

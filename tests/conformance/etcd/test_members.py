@@ -131,4 +131,4 @@ def test_member_that_was_not_added_logs_that_it_is_waiting(members: Members) -> 
     line = process.stderr.readline()
     process.kill()
     process.communicate()
-    assert "waiting to be taken in" in line, line
+    assert "waiting for the cluster to accept this member" in line, line

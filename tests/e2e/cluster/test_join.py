@@ -276,13 +276,13 @@ def test_rejected_join_explains_why_and_leaves_nothing(joined: Site) -> None:
     unknown = f"{token[:7]}{'0' * 16}.{pin}"
     expired = server.argosy("token", "create", "--ttl", "1ms").split()[-1]
     cases = [
-        (joined.address, unknown, "third", "not known or has expired"),
-        (joined.address, expired, "third", "not known or has expired"),
-        (joined.address, f"{token}.{'0' * 64}", "third", "authority has another key"),
-        (joined.address, token, "third", "lacks the pin"),
+        (joined.address, unknown, "third", "unknown or has expired"),
+        (joined.address, expired, "third", "unknown or has expired"),
+        (joined.address, f"{token}.{'0' * 64}", "third", "CA has a different key"),
+        (joined.address, token, "third", "lacks PIN"),
         ("10.9.0.77:6443", joined.token, "third", "cannot be reached"),
         (f"{server.ip}:1", joined.token, "third", "cannot be reached"),
-        (joined.address, joined.token, "first", "has a node 'first' that is Ready"),
+        (joined.address, joined.token, "first", "already has a Ready node 'first'"),
     ]
     lines = [("join", address, "--token", given, "--node-name", node) for address, given, node, _ in cases]
     for done, (*_, message) in zip(stranger.in_turn(*lines), cases, strict=True):

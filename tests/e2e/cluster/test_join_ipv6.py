@@ -76,7 +76,7 @@ def test_dual_stack_machines_detect_their_second_address_and_clean_up(
 
     netns.batch([f"addr del {ipv6(lacking)}/64 dev eth0"], lacking.namespace)
     assert (
-        f"the cluster has IPv6, and this machine has no such address on the link of {lacking.ip}"
+        f"the cluster uses IPv6, but this machine has no such address on the interface of {lacking.ip}"
         in lacking.refused(*line)
     )
 

@@ -328,9 +328,9 @@ def complaint(
         (["--flag", "metrics:--no-such-flag=1"], "unrecognized arguments: --no-such-flag=1"),
         (["--config", "/nope"], "--config /nope: No such file"),
         (["--flag", "etcd"], "--flag etcd: PROCESS:--flag=value"),
-        (["-p", "8080"], "-p 8080: [ADDRESS:]PORT:NODE_PORT[/udp][@NODE] is needed"),
+        (["-p", "8080"], "-p 8080: expected [ADDRESS:]PORT:NODE_PORT[/udp][@NODE]"),
         (["-p", "1:80@node-9"], "-p 1:80@node-9: there is no node 'node-9'"),
-        (["--etcd-servers", "http://127.0.0.1:1"], "nothing answers there"),
+        (["--etcd-servers", "http://127.0.0.1:1"], "cannot connect"),
         (["--etcd-servers", "https://127.0.0.1:1"], "http"),
     ],
 )

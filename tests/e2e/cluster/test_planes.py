@@ -163,13 +163,13 @@ def test_invalid_commands_are_rejected_and_leave_nothing(site: Site) -> None:
     stranger = Machine(site.node.number, site.node.namespace, f"{site.node.name}-x", site.node.kubeconfig)
     *joining, token = site.for_servers
     cases = [
-        ((*joining, site.for_nodes[-1]), "none for a control plane"),
-        ((*joining, token[:-64] + "0" * 64), "does not open the cluster's keys"),
-        ((*joining, join_line(first, "--server", "--ttl", "1ms")[-1]), "not known or has expired"),
+        ((*joining, site.for_nodes[-1]), "is not a control-plane token"),
+        ((*joining, token[:-64] + "0" * 64), "does not decrypt the cluster's keys"),
+        ((*joining, join_line(first, "--server", "--ttl", "1ms")[-1]), "unknown or has expired"),
         ((*joining, token, "--port", "7443"), "--port: with --join"),
-        (("join", ADDRESS, "--token", token), "one for a control plane"),
+        (("join", ADDRESS, "--token", token), "is a control-plane token"),
         (("server", "--virtual-ip", VIRTUAL_IP), "a machine has that address"),
-        (("server", "--virtual-ip", "10.8.0.1"), "not of this machine's segment"),
+        (("server", "--virtual-ip", "10.8.0.1"), "not in this machine's subnet"),
     ]
     for done, (_, message) in zip(stranger.in_turn(*(line for line, _ in cases)), cases, strict=True):
         assert done.code == 1 and message in done.said and not done.exists, done

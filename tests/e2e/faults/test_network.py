@@ -254,7 +254,7 @@ def test_examples_in_the_faults_guide_pass(space: Cluster, capsys: pytest.Captur
         _, *lines = capsys.readouterr().out.split("chaos seed 3:")[1].splitlines()
         planned = [line for line in lines if re.match(r" *[0-9.]+ s  (for|at once) ", line)]
         done = [line for line in lines if line not in planned]
-        assert planned and done and " s  not " not in done[0], lines
+        assert planned and done and " s  skipped " not in done[0], lines
     finally:
         cluster.delete("pod", "late", "--ignore-not-found", "--wait=false", "--grace-period=1")
         cluster.kubectl("annotate", "node", "node-1", "seen-")

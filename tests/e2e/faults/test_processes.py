@@ -178,7 +178,7 @@ def test_random_faults_are_replayable_and_end_healed(pair: Cluster) -> None:
     printed = done.printed
     assert printed.startswith(planned)
     *said, over = printed.removeprefix(planned).splitlines()
-    failed = [text for text in said if re.match(r" *[0-9.]+ s  not ", text)]
+    failed = [text for text in said if re.match(r" *[0-9.]+ s  skipped ", text)]
     assert len(said) == 3 and len(failed) <= 1, printed
     assert over == "Over; its faults are healed."
     assert "No fault is in force" in status.printed

@@ -121,7 +121,7 @@ def test_power_loss_harness_detects_a_missing_fsync(
             stream.flows(200)
         cut_power(cluster, shadows, MEMBERS[:1])
         # Names were synced, contents were not: what is left is no log, and the member will not pretend it is.
-        cluster.eventually(lambda: "cannot be trusted" in log(cluster, "etcd-1"))
+        cluster.eventually(lambda: "on disk is corrupt" in log(cluster, "etcd-1"))
         assert not healthy(cluster, "etcd-1")
     finally:
         cluster.stop()
@@ -136,7 +136,7 @@ def test_a_corrupted_record_keeps_one_member_away_and_the_others_serve(three: Cl
             three.kill("etcd-2")
             three.eventually(lambda: not start_ticks(before["etcd-2"].pid))
             damage(three.state / "stores" / "etcd-2" / "wal", b"uncorrupted-word")
-        three.eventually(lambda: "cannot be trusted" in log(three, "etcd-2"))
+        three.eventually(lambda: "on disk is corrupt" in log(three, "etcd-2"))
         assert "is damaged" in log(three, "etcd-2")
         stream.flows()
         report = json.loads(three.argosy("status", "-o", "json"))
@@ -160,7 +160,7 @@ def test_member_cannot_rejoin_with_an_empty_data_directory(three: Cluster, tmp_p
         three.eventually(lambda: not start_ticks(before["etcd-2"].pid))
         shutil.move(data, aside)
     three.eventually(lambda: "etcd-2 ended with code 5" in three.argosy("status"))
-    assert "knows etcd-2 by another data folder" in three.argosy("status")
+    assert "knows etcd-2 by a different data directory" in three.argosy("status")
     assert "argosy store replace etcd-2" in three.argosy("logs", "etcd-2")
     three.kubectl("create", "configmap", "two-are-enough")
     with three.unsupervised() as before:
@@ -191,7 +191,7 @@ def test_a_certificate_of_another_cluster_keeps_a_member_out(three: Cluster) -> 
         stream.flows()
         stranger.write(f"{keys}/etcd-3")
         three.kill("etcd-3")
-        three.eventually(lambda: "does it trust our certificate?" in log(three, "etcd-3"))
+        three.eventually(lambda: "may not trust this member's certificate" in log(three, "etcd-3"))
         three.eventually(lambda: "TLS handshake failed" in log(three, "etcd-1"))
         stream.flows()
         assert not healthy(three, "etcd-3")

@@ -245,7 +245,7 @@ def test_loading_a_multi_platform_image_picks_the_nodes_platform(
     assert word(cluster, pod("loaded-pulled", name, "Never")) == "pulled"
     file.write_bytes(pulled_archive(image(name, "pulled"), ["s390x"], ("s390x", *published)))
     said = cluster.argosy("image load", str(file), "--node", NODE, check=False)
-    assert f"{file}: {name} is there for linux/s390x only" in said
+    assert f"{file}: {name} is built only for linux/s390x" in said
 
 
 def test_archives_that_are_broken_are_refused(cluster: Cluster, tmp_path: Path) -> None:

@@ -73,7 +73,7 @@ def test_unreadable_cluster_config_suggests_sudo(monkeypatch: pytest.MonkeyPatch
         raise PermissionError
 
     monkeypatch.setattr(cluster, "open", refuse, raising=False)
-    with pytest.raises(cluster.ConfigError, match="cluster 'argosy' is root's: run it with sudo"):
+    with pytest.raises(cluster.ConfigError, match="cluster 'argosy' belongs to root; run the command with sudo"):
         cluster.current(Layout("argosy"))
 
 

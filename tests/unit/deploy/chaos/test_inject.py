@@ -34,7 +34,7 @@ def test_doubly_paused_process_resumes_when_both_faults_are_healed(
 def test_a_fault_is_healed_by_its_component(layout: Layout, process: subprocess.Popen[bytes]) -> None:
     chaos = Chaos(layout.name)
     chaos.pause("etcd-1")
-    with pytest.raises(FaultError, match="no fault etcd-2 is in force"):
+    with pytest.raises(FaultError, match="fault etcd-2 is not active"):
         chaos.heal("etcd-2")
     assert chaos.active()
     chaos.heal("etcd-1")
@@ -85,17 +85,17 @@ def test_invalid_fault_is_rejected_with_a_reason(layout: Layout, process: subpro
     for attempt, said in (
         (lambda: chaos.kill("etcd-9"), "no component 'etcd-9'.*etcd-1, etcd-2"),
         (lambda: chaos.partition("scheduler-1", from_=["apiserver-1"]), "cannot be cut off from itself"),
-        (lambda: chaos.partition("node-1", groups=[["etcd-1"]]), "either names or groups"),
+        (lambda: chaos.partition("node-1", groups=[["etcd-1"]]), "either target names or groups"),
         (lambda: chaos.partition("supervisor"), "not on the cluster's LAN"),
         (lambda: chaos.fill_disk("node-1"), "--node-disk"),
         (lambda: chaos.fill_disk("etcd-1", percent=50), "--store-disk"),
-        (lambda: chaos.slow_disk("scheduler-1", sync_ms=5), "store members do"),
+        (lambda: chaos.slow_disk("scheduler-1", sync_ms=5), "choose an etcd member"),
         (lambda: chaos.skew_clock("node-1/containerd", skew_s=5), "cannot be skewed"),
-        (lambda: chaos.loss("etcd-1", percent=0), "between 0 and 100"),
-        (lambda: chaos.delay("etcd-1", delay_ms=5, jitter_ms=6), "up to the delay"),
-        (lambda: chaos.rate("etcd-1", bits_per_s=5), "8000 at least"),
+        (lambda: chaos.loss("etcd-1", percent=0), "more than 0 and at most 100"),
+        (lambda: chaos.delay("etcd-1", delay_ms=5, jitter_ms=6), "between 0 and the delay"),
+        (lambda: chaos.rate("etcd-1", bits_per_s=5), "at least 8000"),
         (lambda: chaos.pause("etcd-2"), "etcd-2 is not running"),
-        (lambda: chaos.heal("7"), "no fault 7"),
+        (lambda: chaos.heal("7"), "fault 7 is not active"),
     ):
         with pytest.raises(FaultError, match=said):
             attempt()

@@ -86,11 +86,11 @@ def test_bad_groups_are_refused_by_name(
 @pytest.mark.parametrize(
     ("names", "groups", "said"),
     [
-        ((), [], "a group of a partition is empty"),
-        ((), [["etcd-1"], []], "a group of a partition is empty"),
+        ((), [], "every group of a partition needs"),
+        ((), [["etcd-1"], []], "every group of a partition needs"),
         ((), [["etcd-1"], ["nobody"]], "no component 'nobody'"),
         ((), [["etcd-1"], ["etcd-2", "etcd-1"]], "etcd-1 cannot be cut off from itself"),
-        (("node-1",), [["etcd-1"], ["etcd-2"]], "either names or groups"),
+        (("node-1",), [["etcd-1"], ["etcd-2"]], "either target names or groups"),
     ],
 )
 def test_bad_groups_are_refused_in_python_too(
@@ -120,7 +120,7 @@ def files(layout: Layout) -> list[str]:
         (
             lambda name: commands.kill(["etcd-1"], hold=True, dry_run=True, name=name),
             "etcd-1 killed and kept down.",
-            "so that etcd-1 is not started",
+            "so that etcd-1 is not restarted",
         ),
         (lambda name: commands.pause(["etcd-1"], "5s", True, name), "etcd-1 paused, for 5 s.", "SIGSTOP to"),
         (lambda name: commands.restart(["etcd-1"], True, name), "etcd-1 restarted.", "SIGTERM to"),

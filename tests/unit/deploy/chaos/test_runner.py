@@ -37,7 +37,7 @@ def test_plan_matches_the_cli_for_the_same_seed_and_options(layout: Layout, conf
     assert few == schedule.plan(7, found, Options(20, 5, ("delay", "loss"), ("node-1",), keep_quorum=False))
     assert len(few) == 5 and {step.fault.kind for step in few} <= {"delay", "loss"}
     assert not any("node-1" in step.fault.targets for step in few)
-    with pytest.raises(FaultError, match="--kinds flood: there are kill, pause"):
+    with pytest.raises(FaultError, match="--kinds flood: unknown fault kind; valid kinds: kill, pause"):
         chaos.plan(seed=7, kinds=("flood",))
     with pytest.raises(TypeError, match="kind"):
         chaos.plan(seed=7, kind="pause")
@@ -80,7 +80,7 @@ def test_background_schedule_stops_when_the_block_ends(layout: Layout, process: 
     with runner.beside(inject.cluster_of(layout), steps, said.append):
         assert wait_until(lambda: len(said) == 2 and stopped(process), SOON_S)
     assert time.monotonic() - begun_s < 100, "it waited for the third"
-    assert said == ["   0.00 s  not pause etcd-2: etcd-2 is not running", "   0.00 s  etcd-1 paused"]
+    assert said == ["   0.00 s  skipped pause etcd-2: etcd-2 is not running", "   0.00 s  etcd-1 paused"]
     assert journal.faults(layout) == [] and threads() == []
     assert wait_until(lambda: not stopped(process), SOON_S)
     assert process.poll() is None

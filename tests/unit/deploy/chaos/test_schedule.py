@@ -78,5 +78,5 @@ def test_host_network_cluster_gets_no_link_faults() -> None:
 def test_unknown_fault_kind_and_short_duration_are_rejected() -> None:
     with pytest.raises(FaultError, match="--kinds flood"):
         schedule.plan(1, components(), Options(60, kinds=("flood",)))
-    with pytest.raises(FaultError, match="2 s at least"):
+    with pytest.raises(FaultError, match="at least 2 s"):
         schedule.plan(1, components(), Options(0))

@@ -101,7 +101,7 @@ faults: [{kind: delay, targets: [front], for_s: 10, settings: {delay_ms: 5}}]
         ("nodes: [{memory: lots}]", "'lots': a size such as 512Mi or 4Gi is wanted"),
         ("nodes: [{name: a, count: 2}]", "a name is for one node only"),
         ("nodes: [{name: a}, {name: a}]", "there is another node 'a'"),
-        ("nodes: [{name: etcd-1}]", "another part of each cluster is called so"),
+        ("nodes: [{name: etcd-1}]", "reserved for another cluster component"),
         ("nodeGroups: [{name: a, min: 3, max: 1}]", r"nodeGroups\[0\]: min is above max"),
         ("stores: 2", "2: 1 or 3 or 5 is wanted"),
         ("port: many", "a number is wanted"),

@@ -75,15 +75,15 @@ REF = "org.opencontainers.image.ref.name"
 @pytest.mark.parametrize(
     ("archive", "complaint"),
     [
-        (pulled_archive(image("a.test/a:1"), [], PUBLISHED), "a.test/a:1 is not there as a whole"),
-        (named(oci.archive([image("a")], arch="amd64"), {}), "no image in it has a name"),
-        (named(oci.archive([image("a")], arch="amd64"), {REF: "latest"}), "nodes do not find 'latest'"),
-        (named(oci.archive([image("a")], arch="amd64"), {REF: "me/app:1"}), "nodes do not find 'me/app:1'"),
-        (docker_archive(image()), "no image in it has a name"),
-        (oci.Layer(files={"readme": (b"", 0o644)}).tar(), "is no image archive: it has neither"),
-        (oci.Layer(files={"index.json": (b"[]", 0o644)}).tar(), "is no image archive"),
-        (oci.Layer(files={"index.json": (b"{", 0o644)}).tar(), "is no image archive"),
-        (b"text", "is no image archive"),
+        (pulled_archive(image("a.test/a:1"), [], PUBLISHED), "a.test/a:1 is incomplete in the archive"),
+        (named(oci.archive([image("a")], arch="amd64"), {}), "has no named image"),
+        (named(oci.archive([image("a")], arch="amd64"), {REF: "latest"}), "nodes would not find 'latest'"),
+        (named(oci.archive([image("a")], arch="amd64"), {REF: "me/app:1"}), "nodes would not find 'me/app:1'"),
+        (docker_archive(image()), "has no named image"),
+        (oci.Layer(files={"readme": (b"", 0o644)}).tar(), "is not an image archive: it has neither"),
+        (oci.Layer(files={"index.json": (b"[]", 0o644)}).tar(), "is not an image archive"),
+        (oci.Layer(files={"index.json": (b"{", 0o644)}).tar(), "is not an image archive"),
+        (b"text", "is not an image archive"),
     ],
 )
 def test_unusable_archive_is_rejected(tmp_path: Path, archive: bytes, complaint: str) -> None:
@@ -94,7 +94,7 @@ def test_unusable_archive_is_rejected(tmp_path: Path, archive: bytes, complaint:
 def test_foreign_platform_image_loads_with_a_note(tmp_path: Path) -> None:
     path = written(tmp_path, pulled_archive(image("a.test/a:1"), ["arm64"], PUBLISHED))
     (note,) = archive_contents.check(path)
-    assert "a.test/a:1 is there for linux/arm64 only" in note
+    assert "a.test/a:1 is built only for linux/arm64" in note
     assert "--platform linux/amd64" in note
     assert archive_contents.platform(path) == "linux/arm64"
 
@@ -102,4 +102,6 @@ def test_foreign_platform_image_loads_with_a_note(tmp_path: Path) -> None:
 def test_the_tag_latest_loads_with_a_note(tmp_path: Path) -> None:
     path = written(tmp_path, oci.archive([image("a.test/a:latest"), image("a.test/b:latest-1")], arch="amd64"))
     (note,) = archive_contents.check(path)
-    assert "pods pull a.test/a:latest from its registry" in note and "imagePullPolicy: IfNotPresent" in note
+    assert (
+        "pods will still pull a.test/a:latest from its registry" in note and "imagePullPolicy: IfNotPresent" in note
+    )

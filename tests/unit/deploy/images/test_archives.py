@@ -42,7 +42,7 @@ def test_directory_is_stored_as_a_tar_archive(tmp_path: Path) -> None:
 
 def test_image_is_exported_from_docker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(FileNotFoundError, match="nginx:1: there is no such file, and neither Docker nor Podman"):
+    with pytest.raises(FileNotFoundError, match="nginx:1: no such file, and neither Docker nor Podman"):
         archives.keep("nginx:1", f"{tmp_path}/kept")
     docker = tmp_path / "docker"
     docker.write_text(
@@ -59,9 +59,9 @@ def test_image_is_exported_from_docker(tmp_path: Path, monkeypatch: pytest.Monke
 @pytest.mark.parametrize(
     ("content", "complaint"),
     [
-        (gzip.compress(CONTENT)[:-20], "cannot be unpacked"),
-        (lzma.compress(CONTENT)[:-20], "cannot be unpacked"),
-        (b"\x28\xb5\x2f\xfd rest", "is packed by zstd"),
+        (gzip.compress(CONTENT)[:-20], "cannot be decompressed"),
+        (lzma.compress(CONTENT)[:-20], "cannot be decompressed"),
+        (b"\x28\xb5\x2f\xfd rest", "zstd compression is not supported"),
     ],
 )
 def test_corrupt_archive_is_rejected_and_leaves_nothing(tmp_path: Path, content: bytes, complaint: str) -> None:

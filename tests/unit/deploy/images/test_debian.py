@@ -171,7 +171,7 @@ def test_image_names(name: str, full: str) -> None:
 
 @pytest.mark.parametrize("name", ["", "Redis", "a b", "a:", ":1", "a//b", "a@sha256:0", "x" * 256, "../a"])
 def test_invalid_image_names_are_rejected(name: str) -> None:
-    with pytest.raises(ValueError, match="image's name"):
+    with pytest.raises(ValueError, match="valid image name"):
         package_image.full_name(name)
 
 
@@ -291,14 +291,14 @@ def test_lists_with_stronger_hashes_as_ubuntus(repository: Repository, tmp_path:
 def test_apt_failures_are_reported(repository: Repository, tmp_path: Path) -> None:
     deb = repository.add("argosy-app", {"usr/bin/app": "program"})
     apt = Apt(tmp_path / "cache", repository.options)
-    with pytest.raises(AptError, match="apt knows no package nothing-like-it"):
+    with pytest.raises(AptError, match="apt cannot find package nothing-like-it"):
         apt.fetch(["argosy-app", "nothing-like-it"])
-    with pytest.raises(AptError, match="not the name of a Debian package"):
+    with pytest.raises(AptError, match="not a valid Debian package name"):
         apt.fetch(["--option"])
     deb.write_bytes(b"something else")
     with pytest.raises(AptError, match="argosy-app"):
         apt.fetch(["argosy-app"])
     assert not list((tmp_path / "cache").glob("debs/*"))
     (repository.folder / "sources.list").write_text("")
-    with pytest.raises(AptError, match="apt knows no package argosy-app"):
+    with pytest.raises(AptError, match="apt cannot find package argosy-app"):
         Apt(tmp_path / "cache", repository.options).fetch(["argosy-app"])

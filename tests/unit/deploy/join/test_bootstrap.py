@@ -93,7 +93,7 @@ def test_another_cluster_is_refused(tls_port: int) -> None:
 
 
 def test_non_tls_or_unreachable_server_is_reported(plain_port: int) -> None:
-    with pytest.raises(discovery.DiscoveryError, match="no API server"):
+    with pytest.raises(discovery.DiscoveryError, match="not an API server"):
         discovery.served_chain("127.0.0.1", plain_port)
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
@@ -109,7 +109,7 @@ def test_tokens_are_parsed_whole_or_not_at_all() -> None:
     with pytest.raises(tokens.TokenError, match="pin"):
         tokens.parse(TOKEN.bearer)
     for text in ("", "abc", f"{TOKEN}0", str(TOKEN).upper(), f"{TOKEN.bearer}.{'g' * 64}"):
-        with pytest.raises(tokens.TokenError, match="is not one"):
+        with pytest.raises(tokens.TokenError, match="is not a valid token"):
             tokens.parse(text)
 
 
@@ -208,7 +208,7 @@ def test_a_machine_gets_a_certificate_for_the_key_that_it_made(server: Server) -
 
 
 def test_a_token_that_is_not_known_is_refused(server: Server) -> None:
-    with pytest.raises(bootstrap.JoinError, match="not known or has expired"):
+    with pytest.raises(bootstrap.JoinError, match="unknown or has expired"):
         join(server, tokens.JoinToken("abcdef", "x" * 16, PIN))
     assert not server.asked
 
@@ -216,7 +216,7 @@ def test_a_token_that_is_not_known_is_refused(server: Server) -> None:
 def test_ready_nodes_name_can_be_reused_only_by_the_same_machine(server: Server) -> None:
     status = {"conditions": [{"type": "Ready", "status": "True"}], "addresses": [{"address": "192.0.2.8"}]}
     server.node = {"metadata": {"name": "node-a"}, "status": status}
-    with pytest.raises(bootstrap.JoinError, match=r"'node-a' that is Ready, at 192\.0\.2\.8"):
+    with pytest.raises(bootstrap.JoinError, match=r"Ready node 'node-a' at 192\.0\.2\.8"):
         join(server)
     status["conditions"][0]["status"] = "Unknown"
     assert join(server).certificate
@@ -228,7 +228,7 @@ def test_ready_nodes_name_can_be_reused_only_by_the_same_machine(server: Server)
 def test_different_ca_in_cluster_info_is_rejected(server: Server) -> None:
     other = pki.Authority.create("test", real_host()).certificate.decode()
     server.info = ClusterInfo(other, *[getattr(INFO, name) for name in list(INFO.__dataclass_fields__)[1:]])
-    with pytest.raises(bootstrap.JoinError, match="another authority"):
+    with pytest.raises(bootstrap.JoinError, match="differs from the CA"):
         join(server)
     assert not server.asked
 

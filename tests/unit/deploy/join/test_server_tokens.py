@@ -38,7 +38,7 @@ async def test_bundle_is_decrypted_only_by_the_tokens_key() -> None:
     assert server_tokens.unseal(secret, server_tokens.parse(f" {made}\r\n")) == BUNDLE
     stored = b"".join(map(base64.b64decode, secret["data"].values()))
     assert made.key not in stored and made.key.hex().encode() not in stored
-    with pytest.raises(TokenError, match="does not open"):
+    with pytest.raises(TokenError, match="does not decrypt"):
         server_tokens.unseal(secret, replace(made, key=bytes(32)))
 
 
@@ -79,5 +79,5 @@ async def test_file_too_large_for_a_secret_is_named() -> None:
 def test_node_and_server_tokens_are_not_interchangeable() -> None:
     with pytest.raises(TokenError, match="token create --server"):
         server_tokens.parse(FOR_NODES)
-    with pytest.raises(TokenError, match="one for a control plane"):
+    with pytest.raises(TokenError, match="is a control-plane token"):
         tokens.parse(f"{FOR_NODES}.{'b' * 64}")

@@ -52,7 +52,7 @@ def test_cgroup_that_cannot_be_emptied_is_reported(root: Path, monkeypatch: pyte
     group = root / "argosy/mine/node-1"
     group.mkdir(parents=True)
     (group / "cgroup.procs").write_text("")  # a group with processes refuses to go, as this folder does
-    with pytest.raises(TimeoutError, match="argosy/mine/node-1 live on"):
+    with pytest.raises(TimeoutError, match="argosy/mine/node-1 are still running"):
         cgroups.empty("argosy/mine/node-1")
 
 

@@ -91,7 +91,7 @@ def test_nodes_cannot_reach_the_host_over_the_link(layout: Layout, machine: str)
 
 def test_cidr_already_routed_on_the_host_is_not_taken_over(layout: Layout, machine: str) -> None:
     other = Layout(f"{layout.name}-b")
-    with pytest.raises(ranges.TakenError, match=f"{LAN_CIDR} is in use on this machine: it has a route for .* by"):
+    with pytest.raises(ranges.TakenError, match=f"{LAN_CIDR} is in use on this machine: it has a route for .* via"):
         netns.inside(machine, lambda: machine_link.make(other, LAN_CIDR, BRIDGE))
     assert not netns.inside(machine, lambda: machine_link.is_there(other))
     assert netns.accepts(machine, GATEWAY, PORT) is False and netns.inside(

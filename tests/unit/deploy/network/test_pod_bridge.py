@@ -56,7 +56,7 @@ def test_kernel_without_bridge_filtering_is_rejected(layout: Layout, monkeypatch
     netns.set_sysctls(path, {"bridge/bridge-nf-call-iptables": "1"})
     pod_bridge.make(path, ["10.244.0.0/16"])
     netns.set_sysctls(path, {"bridge/bridge-nf-call-iptables": "0"})
-    with pytest.raises(netns.CommandError, match=r"neither network policies nor Services .* br_netfilter"):
+    with pytest.raises(netns.CommandError, match=r"network policies and Services would not work .* br_netfilter"):
         pod_bridge.make(path, ["10.244.0.0/16"])
     monkeypatch.setattr(pod_bridge, "BR_NETFILTER", f"{layout.run}/none")
     with pytest.raises(preflight.NotReady, match="CONFIG_NF_TABLES_BRIDGE"):

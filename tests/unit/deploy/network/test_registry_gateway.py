@@ -105,7 +105,7 @@ async def test_other_requests_get_403_and_are_not_forwarded(*, line: str, header
 async def test_a_port_without_a_registry_is_named() -> None:
     async with running(b"+OK a secret greeting\r\n") as setup:
         said = await setup.ask("HEAD /localhost:{port}" + MANIFEST)
-        assert said.startswith(f"HTTP/1.1 502 What listens on localhost:{setup.port} is no registry\r\n".encode())
+        assert said.startswith(f"HTTP/1.1 502 The server on localhost:{setup.port} is not a registry\r\n".encode())
         (closed,) = free_ports(1)
         said = await setup.ask(f"HEAD /localhost:{closed}{MANIFEST}")
         assert f"502 No registry listens on localhost:{closed}".encode() in said

@@ -22,7 +22,7 @@ def test_only_a_new_failure_ends_the_start(monkeypatch: pytest.MonkeyPatch) -> N
     wait(monkeypatch, None, ("broken", 7), ("broken", 7), ("", 7))
     with pytest.raises(sandbox_proof.NoSandbox, match=r"a can run no pod: broken\nThis machine has .*containerd"):
         wait(monkeypatch, ("broken", 7), ("broken", 8))
-    with pytest.raises(sandbox_proof.NoSandbox, match="a started no sandbox within"):
+    with pytest.raises(sandbox_proof.NoSandbox, match="a did not start a pod sandbox within"):
         wait(monkeypatch)
 
 

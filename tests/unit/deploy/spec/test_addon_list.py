@@ -53,7 +53,8 @@ def test_addon_names_are_case_insensitive_and_deduplicated() -> None:
     assert [item.name for item in named(["metrics-server", "metrics"])] == ["metrics"], "as minikube calls it"
     with pytest.raises(
         ValueError,
-        match="there is no add-on 'metallb'; there are: gateway, ingress, keda, load-balancer, metrics, registry, ",
+        match="unknown add-on 'metallb'; available add-ons: gateway, ingress, keda, load-balancer, metrics, "
+        "registry, ",
     ):
         named(["ingress", "metallb"])
 

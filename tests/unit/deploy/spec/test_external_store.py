@@ -24,11 +24,11 @@ def port() -> Iterator[int]:
 @pytest.mark.parametrize(
     ("url", "message"),
     [
-        ("127.0.0.1:2379", "a URL such as http://127.0.0.1:2379 is needed"),
+        ("127.0.0.1:2379", "expected a URL such as http://127.0.0.1:2379"),
         ("ftp://127.0.0.1", "a URL such as"),
         ("http://127.0.0.1:99999", "ort"),
         ("http://127.0.0.1/etcd", "a URL such as"),
-        ("http://127.0.0.1:1", "nothing answers there"),
+        ("http://127.0.0.1:1", "cannot connect"),
         ("http://[::1]:2379", "IPv4 only"),
         ("http://192.0.2.1:2379", "without an uplink"),
     ],
@@ -46,7 +46,7 @@ def test_inconsistent_or_missing_tls_files_are_rejected(port: int, tmp_path: Pat
     for urls, files, message in (
         ([http, https], Files(ca=pem), "all http or all https"),
         ([https], Files(), "needs --etcd-ca"),
-        ([http], Files(ca=pem), "are for https"),
+        ([http], Files(ca=pem), "need https"),
         ([https], Files(ca=pem, key=pem), "belong together"),
     ):
         with pytest.raises(ConfigError, match=message):

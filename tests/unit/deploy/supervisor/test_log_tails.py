@@ -58,7 +58,7 @@ def test_log_flood_keeps_the_tail_and_reports_the_gap(node: Node) -> None:
     node.write("a line\n" * 20_000 + "the last\n")
     gap, end = node.read()
     assert end.startswith("a line\n") and end.endswith("the last\n") and len(end) <= log_tails.MOST_BYTES
-    assert gap.startswith(f"{140_009 - len(end)} bytes are missing of the log of container main of pod default/web")
+    assert gap.startswith(f"{140_009 - len(end)} bytes are missing from the log of container main of pod default/web")
 
 
 def test_links_and_pipes_are_not_read(node: Node, tmp_path: Path) -> None:

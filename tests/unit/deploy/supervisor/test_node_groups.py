@@ -156,9 +156,9 @@ async def test_size_limits_and_node_names_are_enforced(
         await provider.increase("small", -1)
     with pytest.raises(ProviderError, match="no node group"):
         await provider.increase("large", 1)
-    with pytest.raises(ProviderError, match="node-1 is no node of group small"):
+    with pytest.raises(ProviderError, match="node-1 is not a node of group small"):
         await provider.delete_nodes("small", ["node-1"])
-    with pytest.raises(ProviderError, match="none of 1 can be taken back"):
+    with pytest.raises(ProviderError, match="by 1: all requested nodes already exist"):
         await provider.decrease_target("small", 1)
     await provider.increase("small", 1)
     name = site.nodes()[-1].name

@@ -256,7 +256,7 @@ def test_supervisor_is_a_singleton_and_survives_malformed_requests(layout: Layou
         check=False,
         cwd=PACKAGES,
     )
-    assert done.returncode != 0 and "has a supervisor" in done.stderr
+    assert done.returncode != 0 and "has a running supervisor" in done.stderr
     # Requests that are none are refused.
     with pytest.raises(control_socket.ControlError, match=r"known operations: .*status"):
         control_socket.call(layout, "no-such-thing")

@@ -115,7 +115,7 @@ def test_forked_process_outlives_the_zygote(zygote: Zygote, tmp_path: Path) -> N
 
 def test_import_failure_raises_and_ends_the_zygote(zygote: Zygote, tmp_path: Path) -> None:
     log = str(tmp_path / "log")
-    with pytest.raises(SpawnError, match="broken: no fork"):
+    with pytest.raises(SpawnError, match="broken: cannot fork"):
         zygote.spawn(line(module="broken"), namespace="", log=log, sockets={})
     assert "of no use" in (tmp_path / "zygote.err").read_text()
     with pytest.raises(SpawnError):

@@ -71,7 +71,7 @@ async def only_a_laggard_is_left(seed: int) -> tuple[Cluster, Client]:
 async def test_acknowledged_writes_survive_a_member_losing_its_disk(*, seed: int) -> None:
     cluster, client = await only_a_laggard_is_left(seed)
     reason = await refused(cluster, "m2")
-    assert "m3 knows m2 by another data folder than /m2" in reason and "argosy store replace m2" in reason
+    assert "m3 knows m2 by a different data directory than /m2" in reason and "argosy store replace m2" in reason
     cluster.boot("m2")
     await refused(cluster, "m2")
     cluster.boot("m1")
@@ -184,7 +184,7 @@ async def test_new_member_is_admitted_only_once_enough_peers_record_its_identity
     cluster.boot("m2")
     await asyncio.sleep(60)
     assert not cluster.members["m2"].raft.begun
-    assert "it stands by until other members let it in" in caplog.text
+    assert "it waits for other members to admit it" in caplog.text
     cluster.network.partition("m2", "m3")
     cluster.boot("m3")
     await cluster.until_converged()

@@ -221,6 +221,6 @@ async def test_data_directory_of_another_member_is_rejected() -> None:
     await cluster.kill("m3")
     cluster.disks["m3"] = moved(cluster.disks["m1"], "m1", "m3")
     cluster.boot("m3")
-    with pytest.raises(DiskLost, match="/m3 is the folder of another member than m3"):
+    with pytest.raises(DiskLost, match="/m3 belongs to a member other than m3"):
         await asyncio.wait_for(cluster.tasks.pop("m3"), 10)
     await cluster.close()

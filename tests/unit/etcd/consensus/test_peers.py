@@ -147,14 +147,14 @@ async def test_repeated_dials_from_an_unknown_member_are_logged_once(
     await new.start(lambda peer, message: None, lambda peer: None, lambda peer: None)
     while dials[0] < 4:
         await asyncio.sleep(0.01)
-    assert caplog.text.count("m9 is no member that m1 knows") == 1
+    assert caplog.text.count("m9 is not a member that m1 knows") == 1
 
 
 @scene("on_two_ends")
 async def test_the_certificate_must_carry_the_members_name(ends: Ends, *, caplog: pytest.LogCaptureFixture) -> None:
     await ends.member("m1", ends.tls("m1"))
     await ends.member("m2", ends.tls("somebody"))
-    await _refused(ends, caplog, "shows a certificate of ['somebody', 'somebody']")
+    await _refused(ends, caplog, "presented a certificate for ['somebody', 'somebody']")
 
 
 @scene("on_two_ends")
@@ -182,7 +182,7 @@ async def test_untrusted_peer_certificate_is_logged_on_both_sides(
             tls = TlsFiles(str(tmp_path / "ca.crt"), str(tmp_path / "other.crt"), str(tmp_path / "other.key"))
         await ends.member(name, tls)
     await _refused(ends, caplog, "cannot reach a peer yet")
-    await _refused(ends, caplog, "TLS handshake failed; is its certificate, or ours, of another cluster?")
+    await _refused(ends, caplog, "TLS handshake failed; the peer's certificate or this member's may belong")
 
 
 def _frame(data: bytes) -> bytes:
@@ -270,7 +270,7 @@ async def test_joining_member_authenticates_with_its_own_certificate(ends: Ends,
     asking = TcpPeers("m3", 0, ends.addresses["m3"], ends.addresses, ends.tls("m3"))
     question = messages.Find("m3", ends.addresses["m3"])
     assert (await asking.find("m1", ends.addresses["m1"], question)).key == "m3"
-    with pytest.raises(ValueError, match="m2 shows a certificate of"):
+    with pytest.raises(ValueError, match="m2 presented a certificate for"):
         await asking.find("m2", ends.addresses["m1"], question)
     stranger = TcpPeers("m3", 0, ends.addresses["m3"], ends.addresses, ends.tls("m2"))
     with pytest.raises((ValueError, OSError)):

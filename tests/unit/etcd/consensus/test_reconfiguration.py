@@ -173,7 +173,7 @@ async def test_members_do_not_change_while_one_runs_an_older_release(*, monkeypa
     if cluster.leader() == "m2":
         await cluster.members["m2"].move_leader(cluster.members["m1"].machine.member_id)
     code, message = await refusal(cluster, cluster.leader(), f"{CLUSTER}/MemberAdd", added("m4"))
-    assert code == FAILED_PRECONDITION and "m2 must run this release first" in message
+    assert code == FAILED_PRECONDITION and "upgrade m2 to this release first" in message
     monkeypatch.undo()
     await cluster.kill("m2")
     cluster.boot("m2")

@@ -63,7 +63,7 @@ def test_meta_page_matches_the_bbolt_layout() -> None:
 def test_truncated_file_is_rejected_at_any_length() -> None:
     data = encoded({b"key": PAIRS})
     for size in [*range(0, len(data), 3001), len(data) - 1]:
-        with pytest.raises(NotBolt, match=r"cut short|not a bbolt file"):
+        with pytest.raises(NotBolt, match=r"truncated|not a bbolt file"):
             read(data[:size], [b"key"])
 
 

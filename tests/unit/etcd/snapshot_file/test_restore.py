@@ -148,9 +148,9 @@ def test_interrupted_restore_is_redone() -> None:
     [
         (lambda data: b"", "/f: it is not a bbolt file"),
         (lambda data: b"hello" * 9000, "/f: it is not a bbolt file"),
-        (lambda data: data[:-5000], "/f: it is cut short"),
+        (lambda data: data[:-5000], "/f: it is truncated"),
         (lambda data: data[:-32], "/f: it ends without the SHA-256"),
-        (lambda data: data[:-33] + b"x" + data[-32:], "/f: it is damaged: its SHA-256 is another"),
+        (lambda data: data[:-33] + b"x" + data[-32:], "/f: it is damaged: its SHA-256 does not match"),
     ],
 )
 def test_invalid_snapshot_files_are_rejected_with_the_reason(damage, said: str) -> None:  # type: ignore[no-untyped-def]
@@ -209,5 +209,5 @@ def test_upstream_etcd_snapshot_with_auth_enabled_is_rejected(own: dict[bytes, d
     disk = SimDisk()
     auth = {b"authEnabled": b"\x01", b"authRevision": struct.pack(">Q", 99)}
     snapshot_files.write_tables(disk, "/f", {auth_buckets.AUTH: auth, **own})
-    with pytest.raises(BadSnapshotFile, match="authentication is enabled"):
+    with pytest.raises(BadSnapshotFile, match="has authentication enabled"):
         begun(disk)

@@ -18,6 +18,6 @@ def test_start_prints_the_ingress_url_and_route_conflicts(
     reachability.tell(layout, config)
     said = capsys.readouterr()
     assert f"http://HOST.{layout.name}.localhost:8080" in said.out
-    assert "10.77.0.0/16 is in use on this machine: it has a route for 10.77.4.0/24 by vpn0" in said.err
+    assert "10.77.0.0/16 is in use on this machine: it has a route for 10.77.4.0/24 via vpn0" in said.err
     reachability.tell(layout, ClusterConfig(layout.name, address="192.0.2.1"))
     assert capsys.readouterr() == ("", "")
