@@ -16,7 +16,7 @@ NODE_AFFINITY = "node(s) didn't match Pod's node affinity/selector"
 NODE_PORTS = "node(s) didn't have free ports for the requested pod ports"
 UNSCHEDULABLE = "node(s) were unschedulable"
 TAINTS = "node(s) had untolerated taint(s)"
-"""As upstream since 1.34, this omits the taint's name, because listing each node's taints made it unreadable."""
+"""The reason for an untolerated taint. As upstream since 1.34, it omits taint names, which made it unreadable."""
 TOO_MANY_PODS = "Too many pods"
 
 

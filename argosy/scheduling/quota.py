@@ -26,7 +26,7 @@ ONE: Final = Quantity(NANO)
 COUNTED_BY_NAME: Final = ("configmaps", "replicationcontrollers", "resourcequotas", "secrets")
 """The core resources that are only counted, under their plain name as well as `count/…`."""
 MUST_BE_SAID: Final = ("cpu", "limits.cpu", "limits.memory", "memory", "requests.cpu", "requests.memory")
-"""If a quota limits one of these, every container must specify it."""
+"""The resources that every container must specify if a quota limits them."""
 STORAGE_CLASS: Final = ".storageclass.storage.k8s.io/"
 CLASS_ANNOTATION: Final = "volume.beta.kubernetes.io/storage-class"
 DEVICE_CLAIMS: Final = ("resource.k8s.io", "resourceclaims")

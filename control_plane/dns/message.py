@@ -27,11 +27,11 @@ TC: Final = 0x0200
 RD: Final = 0x0100
 RA: Final = 0x0080
 CD: Final = 0x0010
-"""The header's flags, as plain integers: arithmetic on `dns.flags.Flag` is slow."""
+"""The Checking Disabled header flag. The flags are plain integers, because arithmetic on `dns.flags.Flag` is slow."""
 _RCODE: Final = 0x000F
 
 UNREADABLE: Final = (dns.exception.DNSException, struct.error, ValueError, LookupError, TypeError)
-"""The errors for bytes and text that are not valid DNS."""
+"""The exceptions that parsing raises for bytes or text that are not valid DNS."""
 
 _POINTER: Final = 0xC000
 _HEADER: Final = "!6H"

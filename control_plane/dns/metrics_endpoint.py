@@ -13,7 +13,7 @@ from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse
 
 
 def status_servers(address: str, dns: Dns, calls: ApiCalls) -> list[StatusServer]:
-    """Return the metrics server in a list, which is empty if `address` is."""
+    """Return a list with the HTTP server for `/metrics`, or an empty list if `address` is empty."""
 
     async def answer(request: StatusRequest) -> StatusResponse:
         if request.path != "/metrics":

@@ -191,8 +191,7 @@ def refuse(question: Question, code: str) -> bytes:
 
 
 def cut(data: bytes, question: Question) -> bytes:
-    """Shrink a response to fit the client's UDP size, setting the TC flag unless only additional records go.
-
+    """Shrink a response to fit the client's UDP size. Set the TC flag unless only additional records were dropped.
     The question and as many answers as fit are kept, because resolvers that do not retry over TCP depend on them and
     reject a response without its question.
     """

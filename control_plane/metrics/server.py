@@ -31,7 +31,7 @@ log = logs.get("metrics.server")
 RULES_KEY: Final = "config.yaml"
 URL_KEY: Final = "prometheus-url"
 LOOKBACK_S: Final = 300.0
-"""Series with no samples in this period are no longer offered as metrics."""
+"""The period over which Prometheus series are listed. A series with no sample in it is not served as a metric."""
 
 
 class MetricsServer:

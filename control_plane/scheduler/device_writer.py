@@ -50,7 +50,9 @@ class DeviceWriter:
         self._releases: dict[asyncio.Task[None], None] = {}
 
     def promise(self, info: PodInfo, plan: Plan) -> None:
-        """Reserve a plan's devices in memory, so that later pods see them as taken. Then `carry_out` or `forget`."""
+        """Reserve a plan's devices in memory, so that later pods see them as taken.
+        The caller must then call `carry_out` or `forget`.
+        """
         self._promised[info.uid] = [_key(info, claim) for claim, _ in plan.allocations]
         for claim, allocated in plan.allocations:
             self._inventory.promise(_key(info, claim), claims.results(allocated))

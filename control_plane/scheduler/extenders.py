@@ -36,7 +36,9 @@ class Extenders:
         self._binds = asyncio.Semaphore(PARALLEL_BINDS)
 
     def lane(self, info: PodInfo) -> tuple[int, ...]:
-        """Return the pod's queue lane: the indexes of the extenders that are called before it gets a node."""
+        """Return the indexes of the extenders that are called before the pod gets a node.
+        Pods with the same indexes share a lane of the scheduling queue, and are scheduled one at a time.
+        """
         return tuple(
             at
             for at, extender in enumerate(self._all)

@@ -12,7 +12,7 @@ from argosy.wire.histogram import Histogram
 ATTEMPT_BOUNDS: Final = tuple(0.001 * 2.0**step for step in range(15))
 WAIT_BOUNDS: Final = tuple(0.01 * 2.0**step for step in range(20))
 MANY_ATTEMPTS: Final = 15
-"""This many attempts or more share one label value."""
+"""The number of scheduling attempts from which pods share one value of the `attempts` label."""
 
 
 class Metrics:

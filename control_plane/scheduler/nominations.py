@@ -20,7 +20,7 @@ def written(info: PodInfo) -> str:
 
 class Nominations:
     def __init__(self, snapshot: Snapshot, freed: Callable[[], None]) -> None:
-        """`freed` is called when reserved room is released."""
+        """Start with no nominations. `freed` is called when the room reserved for a nominated pod is released."""
         self._snapshot = snapshot
         self._freed = freed
         self._held: dict[str, tuple[PodInfo, str]] = {}
@@ -36,7 +36,7 @@ class Nominations:
         self._held[info.uid] = (info, node_name)
 
     def drop(self, uid: str, goes_to: str = "") -> None:
-        """Remove a pod's nomination. Its room counts as freed unless the pod `goes_to` that same node."""
+        """Remove a pod's nomination. Its room counts as freed unless `goes_to` is the node that it was nominated to."""
         held = self._held.pop(uid, None)
         if held is not None and held[1] != goes_to:
             self._freed()

@@ -24,7 +24,7 @@ from argosy.objects.selectors import SelectorError
 from argosy.objects.types import JsonObject
 
 NO_START = "~"
-"""Sorts after every timestamp, so that a pod which has not started counts as the youngest."""
+"""The start time of a pod that has not started. It sorts after every timestamp, so the pod counts as youngest."""
 PREEMPTED = "PreemptionByScheduler"
 """The reason of a victim's DisruptionTarget condition."""
 TERMINATING = "not eligible due to a terminating pod on the nominated node."

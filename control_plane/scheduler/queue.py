@@ -1,12 +1,10 @@
 """The scheduling queue: ready pods are ordered by priority, and failed ones wait for a backoff or an event.
-
 As upstream (pkg/scheduler/internal/queue), it has three parts: `active` (a heap), `backoff` (a heap by expiry time)
 and `unschedulable` (until an event concerns a plugin that rejected the pod). Backoffs and events take effect when the
 caller pops.
-
-A pod whose attempt takes a while, because extenders are called or victims are evicted, is "under way" (in flight): it
-is in none of the three, and the events that occur meanwhile are recorded for it. Ready pods are divided into lanes by
-the extenders that they need. While one lane is closed, the others continue.
+A pod whose attempt takes a while, because extenders are called or victims are evicted, is in flight: it is in none of
+the three, and the events that occur meanwhile are recorded for it. Ready pods are divided into lanes by the extenders
+that they need. While one lane is closed, the others continue.
 """
 
 from __future__ import annotations

@@ -77,10 +77,12 @@ def settings_of(config: Config) -> Settings:
 
 
 class Scheduler:
-    """`run()` schedules pods until it is cancelled. Tests and metrics may read the snapshot and the queue."""
+    """The scheduler. `run()` schedules pods until it is cancelled. Tests and metrics may read its snapshot and queue."""
 
     def __init__(self, config: Config, host: Host, client: Client, http: HttpClient | None = None) -> None:
-        """`http` is used to call extenders. Raises Mistake if the configuration file is invalid."""
+        """Set up the informers and the queue. Raises Mistake if the configuration file is invalid.
+        `http` is the client with which extenders are called.
+        """
         self._settings = settings = settings_of(config)
         self._config = config = settings.beneath(config)
         self._host = host

@@ -67,7 +67,9 @@ class Preemption:
 
 class Writer:
     def __init__(self, client: Client, host: Host, recorders: Mapping[str, EventRecorder], parallel: int) -> None:
-        """`recorders` maps each profile's scheduler name to its event recorder."""
+        """Create the writer. `recorders` maps each profile's scheduler name to its event recorder.
+        `parallel` is the maximum number of concurrent bindings.
+        """
         self._pods = client.pods
         self._host = host
         self._recorders = recorders

@@ -20,11 +20,11 @@ from argosy.scheduling.devices.pools import Counters, Device, DeviceId, Pool, Po
 from argosy.scheduling.devices.requests import AllocationError, Candidate, Cluster, Option
 
 MAX_STEPS: Final = 200_000
-"""The maximum number of device attempts for one node, which take about a second."""
+"""The maximum number of devices that the search tries on one node. That many attempts take about a second."""
 
 
 class TooManySteps(Exception):
-    """The search was abandoned because it reached its step limit."""
+    """The search for devices was abandoned because it reached its step limit."""
 
 
 class Pick(NamedTuple):

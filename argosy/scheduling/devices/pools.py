@@ -158,7 +158,7 @@ def _pool(slices: Sequence[Slice], places: frozenset[Place]) -> Pool | None:
 
 
 class Pools:
-    """All ResourceSlices, indexed by pool and by place so that a lookup for a node reads only that node's pools."""
+    """All ResourceSlices, indexed by pool and by the nodes that can access them, so a node's pools are found quickly."""
 
     def __init__(self) -> None:
         self._slices: dict[str, Slice] = {}
@@ -166,10 +166,10 @@ class Pools:
         self._by_place: dict[Place, dict[str, Slice]] = {}
         self._views: dict[PoolId, dict[frozenset[Place], Pool | None]] = {}
         self.selectors: dict[Place, JsonObject] = {}
-        """The parsed node selectors of the places that have one."""
+        """The parsed node selector of each `Place` that has one."""
 
     def put(self, obj: JsonObject) -> set[Place]:
-        """Add or update a ResourceSlice, and return the places that the change may affect."""
+        """Add or update a ResourceSlice, and return the sets of nodes that the change may affect."""
         felt, new = self.remove(meta.name(obj)), Slice(obj)
         self._slices[new.name] = new
         self._by_pool.setdefault(new.pool, {})[new.name] = new

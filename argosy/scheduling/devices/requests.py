@@ -58,7 +58,7 @@ class Option(NamedTuple):
         return bool(self.spec.get("adminAccess"))
 
     def is_named(self, names: Sequence[str] | None) -> bool:
-        """Return whether a constraint's or configuration's `requests` cover this option. An empty list covers all."""
+        """Return whether the `requests` list of a constraint or configuration covers this request. An empty one does."""
         return not names or self.name in names or self.name.partition("/")[0] in names
 
 
@@ -67,7 +67,7 @@ class Candidate(NamedTuple):
     pool: Pool
     share: capacity.Share
     obstacle: str = ""
-    """Why the option cannot use this device, regardless of the pod's other devices. Empty if it can."""
+    """Why the request cannot use this device, regardless of the pod's other devices. Empty if it can."""
     error: str = ""
     """A selector's evaluation error. It fails the allocation only if the search reaches this device."""
 
@@ -77,7 +77,7 @@ def wishes(claim: JsonObject) -> JsonObject:
 
 
 def requests_of(claim: JsonObject) -> Iterator[list[Option]]:
-    """Yield the options of each of the claim's requests, most preferred first."""
+    """Yield, for each of the claim's requests, its alternatives (`exactly` or `firstAvailable`), best first."""
     for request in wishes(claim).get("requests") or ():
         listed = request.get("firstAvailable") or ()
         options = [Option(f"{request['name']}/{item['name']}", item, rank) for rank, item in enumerate(listed)]
@@ -93,7 +93,7 @@ def missing_class(claim: JsonObject, classes: Callable[[str], JsonObject | None]
 
 
 def candidates(claim: JsonObject, option: Option, pools: Sequence[Pool], cluster: Cluster) -> Iterator[Candidate]:
-    """Yield every device in the pools as a candidate for the option, with the reason if it cannot be used."""
+    """Yield each device in the pools as a candidate for one request or subrequest, with the reason if it is unusable."""
     of_class = meta.spec(cluster.classes(option.class_name) or {})
     selectors = [
         (f"{owner}: selector #{index}", (selector.get("cel") or {}).get("expression", ""))

@@ -40,7 +40,7 @@ _KEY_USAGES: Final = frozenset(("digital signature", "key encipherment"))
 
 
 class RequestError(Exception):
-    """The signer rejects the CSR. The message explains why."""
+    """A CSR is malformed or breaks the signer's rules. The message explains why."""
 
 
 @dataclass(frozen=True)
@@ -48,7 +48,7 @@ class CertificateRequest:
     """A parsed certificate request."""
 
     common_name: str
-    """Empty if the subject has several common names, because servers disagree on whether the first or last counts."""
+    """The subject's common name. Empty if there are several, because servers disagree on which one counts."""
     organizations: tuple[str, ...]
     dns_names: tuple[str, ...]
     ip_addresses: tuple[str, ...]

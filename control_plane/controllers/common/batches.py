@@ -9,7 +9,7 @@ from typing import Final
 from argosy.objects.types import JsonObject
 
 LARGEST_BATCH: Final = 64
-"""Larger batches are no faster; they only delay the bindings and status updates of the pods created earlier."""
+"""The largest slow-start batch. Larger ones are no faster and delay the binding of the pods created earlier."""
 
 Act = Callable[[JsonObject], Awaitable[Exception | None]]
 """A function that writes one object and returns the error, or None on success."""

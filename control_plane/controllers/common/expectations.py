@@ -29,7 +29,9 @@ class Expectations:
         self._open: dict[str, _Expectation] = {}
 
     def expect(self, key: str, *, creations: int = 0, deletions: Sequence[str] = ()) -> None:
-        """Record the expected writes before making them. Earlier expectations must be met, and are replaced."""
+        """Record the creations and deletions that the caller is about to make for `key`.
+        Call this only once the key's earlier expectations are met, because it replaces them.
+        """
         self._open[key] = _Expectation(self._clock.monotonic(), creations, dict.fromkeys(deletions))
 
     def created(self, key: str) -> None:

@@ -11,7 +11,9 @@ from argosy.objects.types import JsonObject
 
 
 def follow(informer: Informer, changed: Callable[[JsonObject], None]) -> None:
-    """Call `changed` for every event. Updates also pass the old object, since what it used may now be free."""
+    """Call `changed` for every informer event. An update calls it with the old object and then with the new one.
+    The old object matters because something that it used may now be free.
+    """
 
     def both(old: JsonObject, new: JsonObject) -> None:
         changed(old)

@@ -15,7 +15,7 @@ from argosy.objects.types import JsonObject
 
 
 class Rollback(NamedTuple):
-    """The event to record and the Deployment to write, from which the rollback annotation is always removed."""
+    """The outcome of a rollback request: the Event to record, and the Deployment without its rollback annotation."""
 
     reason: str
     message: str

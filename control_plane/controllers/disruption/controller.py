@@ -35,9 +35,9 @@ UNMANAGED: Final = (
     '".spec.minAvailable" field of the PDB to an integer value.'
 )
 DELETION_TIMEOUT_S: Final = 120.0
-"""An evicted pod that is still not terminating after this time can count as healthy again."""
+"""The time after which an evicted pod that is still not terminating can count as healthy again."""
 STALE_S: Final = 120.0
-"""A pod's DisruptionTarget condition is reset if the pod is still not terminating after this time."""
+"""The time after which the DisruptionTarget condition is reset on a pod that is still not terminating."""
 RETRY_S: Final = 30.0
 DISRUPTION_TARGET: Final = "DisruptionTarget"
 BY_KUBELET: Final = "TerminationByKubelet"

@@ -46,9 +46,9 @@ SYNC_S: Final = 30.0
 class GarbageCollector(Controller):
     name = "garbage-collector-controller"
     watches = ()
-    """Empty because the collector uses metadata informers for all discovered resources; see `_discover`."""
+    """The resources watched from the start: none, because `_discover` adds a metadata informer for each resource."""
     writes = ()
-    """Empty because the resources that the collector writes are discovered at run time."""
+    """The resources declared as written: none, because the collector discovers them at run time."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -56,7 +56,7 @@ class GarbageCollector(Controller):
         self._absent: OrderedDict[ObjectIdentity, None] = OrderedDict()
         """Owners known to be absent, cached so that each is looked up once rather than once per dependent."""
         self._ended: OrderedDict[str, None] = OrderedDict()
-        """UIDs whose deletion an informer reported. They are certainly gone, even if their kind is no longer served.
+        """The UIDs of objects whose deletion an informer reported. They are gone, even if their kind is not served.
         """
         self._informer_factory = context.informers
         self._kinds: dict[tuple[str, str], ApiResource] = {}

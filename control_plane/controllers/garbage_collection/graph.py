@@ -18,7 +18,7 @@ ORPHAN: Final = "orphan"
 
 DELETE: Final = "delete/"
 ORPHANS: Final = "orphan/"
-"""A queue key is one of these two prefixes followed by a UID."""
+"""The prefix of a queue key that asks to orphan an object's dependents. The object's UID follows it."""
 
 
 @dataclass(frozen=True)
@@ -35,7 +35,8 @@ class ObjectIdentity:
 @dataclass
 class GraphNode:
     identity: ObjectIdentity
-    """For a virtual node this comes from the first dependent's owner reference, and may be wrong."""
+    """The object's identity. For an owner known only from a reference, it comes from that reference and may be wrong.
+    """
     owners: list[JsonObject] = field(default_factory=list)
     """The object's ownerReferences. Every referenced UID has a node, which may be virtual."""
     dependents: dict[str, None] = field(default_factory=dict)

@@ -29,7 +29,8 @@ class JobEnd:
     """A condition that ends the Job."""
 
     type: str
-    """FailureTarget or SuccessCriteriaMet, set before finalizers are removed; Failed if FailureTarget is set already.
+    """The condition type: FailureTarget or SuccessCriteriaMet, or Failed if the Job already has FailureTarget.
+    The first two are set before the pods' finalizers are removed.
     """
     reason: str
     message: str

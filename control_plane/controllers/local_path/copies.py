@@ -145,7 +145,9 @@ class LocalPathClones(Copies):
 
 
 class NoRestores(Copies):
-    """Replaces `restores.LocalPathRestores` when the snapshots add-on is off, and reports that restores need it."""
+    """Reports on each PVC that restores a snapshot that the snapshots add-on is needed. Runs while the add-on is off.
+    It takes the place of `restores.LocalPathRestores`.
+    """
 
     name = "local-path-restores"
     watches = (PERSISTENT_VOLUME_CLAIMS, STORAGE_CLASSES)

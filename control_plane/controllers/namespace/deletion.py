@@ -49,7 +49,7 @@ class NamespaceController(Controller):
     name = "namespace-controller"
     watches = (NAMESPACES, PODS)
     writes = (NAMESPACES,)
-    """The controller also deletes every namespaced resource, which it discovers when a namespace is deleted."""
+    """The resources always written. Other namespaced resources are discovered when a namespace is deleted."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)

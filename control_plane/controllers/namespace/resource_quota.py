@@ -49,7 +49,7 @@ log = logs.get("controllers.namespace.resource_quota")
 class ResourceQuotaController(Controller):
     name = "resourcequota-controller"
     watches = (RESOURCE_QUOTAS, DEVICE_CLASSES, *WHOLE.values())
-    """The controller also watches the metadata of any other resource that a quota names."""
+    """The resources always watched. A metadata informer is added for any other resource that a quota names."""
     writes = (RESOURCE_QUOTAS,)
 
     def __init__(self, context: Context) -> None:

@@ -126,7 +126,7 @@ class NodeIpamController(Controller):
 
     @property
     def workers(self) -> int:
-        """The same count as upstream. It is safe because no await lies between choosing and reserving a CIDR."""
+        """The number of workers, as upstream. They cannot race: no await lies between choosing and reserving a CIDR."""
         return 30
 
     def _seen(self, node: JsonObject) -> None:

@@ -50,7 +50,9 @@ class NodeLifecycleController(Controller):
 
     @property
     def workers(self) -> int:
-        """The same count as the node IPAM controller, because each new node needs a write from both."""
+        """The number of workers: as many as the node IPAM controller has, because each new node needs a write from
+        both.
+        """
         return 30
 
     def loops(self) -> tuple[Loop, ...]:

@@ -24,7 +24,7 @@ class Alike:
 
 
 class Census:
-    """The groups of all pods whose controller is of `kind`, kept up to date from the pod informer."""
+    """Groups of equivalent pods for each controller of one kind, kept up to date from the pod informer."""
 
     def __init__(self, pods: Informer, kind: str) -> None:
         self._kind = kind

@@ -304,7 +304,7 @@ class ServiceLbController(Controller):
 
 
 def _balancers(service: JsonObject) -> tuple[str, ...]:
-    """Index LoadBalancer Services under ALL_KEY, and also under WAITING_KEY if they are waiting for a node."""
+    """Index LoadBalancer Services under `ALL_KEY`, and also under `WAITING_KEY` if they are waiting for a node."""
     if meta.spec(service).get("type") != "LoadBalancer":
         return ()
     node, leaving = load_balancer.node(service)

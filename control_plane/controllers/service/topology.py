@@ -20,7 +20,7 @@ from argosy.objects.types import JsonObject
 
 ANNOTATION: Final = "service.kubernetes.io/topology-mode"
 OLDER_ANNOTATION: Final = "service.kubernetes.io/topology-aware-hints"
-"""The deprecated annotation, which takes precedence over ANNOTATION."""
+"""The deprecated annotation that enables hints. It takes precedence over the topology-mode annotation."""
 ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 CONTROL_PLANE: Final = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
 FAMILIES: Final = ("IPv4", "IPv6")
@@ -156,7 +156,9 @@ class Hints:
     def settle(
         self, service: JsonObject, family: str, steps: SlicePlan, unchanged: Sequence[JsonObject]
     ) -> list[Note]:
-        """Add hints to the plan or remove them, and return the events. Slices in `unchanged` may become updates."""
+        """Add zone hints to the planned slices or remove them, and return the Events to record on the Service.
+        Slices in `unchanged` are added to the plan's updates if their hints change.
+        """
         key = meta.key(service)
         had = any((key, each) in self._hinted for each in FAMILIES)
         self._waiting.pop((key, family), None)

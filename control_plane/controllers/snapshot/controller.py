@@ -40,7 +40,9 @@ def _restored(claim: JsonObject) -> list[str]:
 
 
 class SnapshotController(Controller):
-    """Uses a single worker, so that a PVC's finalizer is never removed while another snapshot is adding it."""
+    """Creates and binds the VolumeSnapshotContent of each VolumeSnapshot, and manages their finalizers.
+    It uses a single worker, so that a PVC's finalizer is never removed while another snapshot is adding it.
+    """
 
     name = "volume-snapshot-controller"
     event_source = "snapshot-controller"

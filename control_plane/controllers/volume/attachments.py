@@ -31,7 +31,9 @@ class Wanted:
 
 
 def unique_name(volume: JsonObject) -> str:
-    """Return the PV's unique volume name, or "" if it is not a CSI volume. PVs with the same name are one disk."""
+    """Return the PV's unique volume name, made of its CSI driver and volume handle, or "" if it is not a CSI volume.
+    Two PVs with the same unique name are the same disk.
+    """
     source = storage.csi_source(volume)
     return storage.unique_volume_name(source.get("driver", ""), source.get("volumeHandle", "")) if source else ""
 

@@ -34,7 +34,9 @@ UNSCHEDULED_S: Final = 15.0
 
 
 class VolumeBinder(Controller):
-    """Uses a single worker, so that two PVCs are never matched concurrently and bound to the same PV."""
+    """Binds PVCs to PVs and keeps the phases of both up to date.
+    It uses a single worker, so that two PVCs are never matched concurrently and bound to the same PV.
+    """
 
     name = "persistentvolume-binder-controller"
     event_source = "persistentvolume-controller"

@@ -16,7 +16,7 @@ from argosy.control_plane.dns.wire import RCODES
 from argosy.objects import durations
 
 Zones = tuple[str, ...]
-"""Zone names in the form of `names.normal`, in which the root is the empty string."""
+"""DNS zone names, in lowercase and without the trailing dot. The root zone is the empty string."""
 ALL: Final[Zones] = ("",)
 MAX_TTL_S: Final = (1 << 31) - 1
 

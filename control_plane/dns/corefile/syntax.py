@@ -21,7 +21,7 @@ MAX_DEPTH: Final = 8
 MAX_DIRECTIVES: Final = 100_000
 """The maximum number of directives after imports, which can multiply them."""
 MAX_CHARS: Final = 4 << 20
-"""The size of all directives after imports, which could repeat one long line."""
+"""The maximum total length of all directives after imports, which could repeat one long line many times."""
 MAX_PATTERNS: Final = 100
 MAX_PATTERN_CHARS: Final = 253
 MAX_COMPARISONS: Final = 100_000

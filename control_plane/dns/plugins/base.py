@@ -19,7 +19,9 @@ from argosy.control_plane.dns.zone import Zone
 from argosy.host import Host
 
 Handler = Callable[[Exchange, Question], Awaitable[bytes]]
-"""Returns the response in wire format. The question is the exchange's own, or a rewritten version of it."""
+"""A plugin's query handler. It takes the query's context and question, and returns the response in wire format.
+An earlier plugin may have rewritten the question.
+"""
 
 
 @dataclass(frozen=True)

@@ -18,7 +18,8 @@ log = logs.get("dns.hosts")
 
 TTL_S: Final = 3600
 OWN_FILE: Final = "/etc/hosts"
-"""The default file, treated as empty: in a CoreDNS pod it has nothing useful to clients, and the host's is not read.
+"""The plugin's default hosts file, which is treated as empty.
+In a CoreDNS pod that file has nothing useful to clients, and the host machine's file is never read.
 """
 
 

@@ -13,7 +13,9 @@ from argosy.wire.prometheus import Shape
 RESOURCES: Final = tuple(
     f"{kind.plural}.{kind.group}" if kind.group else kind.plural for kind in KINDS.all if "list" in kind.verbs
 )
-"""The resources to which a rule's template is applied. If two get the same label, as events do, the first wins."""
+"""The resources for which a rule's template produces a label. If two get the same label, the first one wins.
+That happens with `events`, which is in two API groups.
+"""
 
 
 @dataclass(frozen=True)

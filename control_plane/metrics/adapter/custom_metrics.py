@@ -37,7 +37,7 @@ class CustomTarget(NamedTuple):
     """The object or objects whose custom metric is requested."""
 
     namespace: str
-    """Empty for cluster-scoped objects."""
+    """The objects' namespace, which is empty for cluster-scoped objects."""
     resource: str
     """The resource with its group, such as `pods` or `deployments.apps`."""
     name: str
@@ -45,7 +45,9 @@ class CustomTarget(NamedTuple):
 
 
 class Adapter:
-    """Serves metrics from the server that `prometheus` currently returns. A failed request raises ApiError."""
+    """Serves custom and external metrics by querying Prometheus. A failed request raises ApiError.
+    `prometheus` returns the client for the server that is currently configured.
+    """
 
     def __init__(
         self, client: Client, clock: Clock, prometheus: Callable[[], Prometheus], rules: Rules, lookback_s: float

@@ -37,7 +37,7 @@ class Rule:
     """The Prometheus selector for the series that this rule applies to."""
     keep: tuple[re.Pattern[str], ...]
     drop: tuple[re.Pattern[str], ...]
-    """The patterns of `seriesFilters`: `keep` holds those under `is`, and `drop` those under `isNot`."""
+    """The `isNot` patterns of `seriesFilters`. The rule skips a series whose name matches one of them."""
     labels: Mapping[str, str]
     """The label that holds an object's name, by resource (`pods`, `services`, `deployments.apps`)."""
     template: str

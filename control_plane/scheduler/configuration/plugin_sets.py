@@ -19,7 +19,8 @@ _DEVICES: Final = "DynamicResources"
 _DEVICE_POINTS: Final = ("preEnqueue", "postFilter", "reserve", "preBind")
 _BEFORE: Final = {"filter": "preFilter", "score": "preScore"}
 _IDLE: Final = ("NodeDeclaredFeatures",)
-"""Plugins with no effect here. This one handles kubelet version skew, and never rejects a node in Argosy."""
+"""The plugins that have no effect in Argosy. NodeDeclaredFeatures handles kubelet version skew, and rejects no node.
+"""
 
 
 def read(found: Findings, path: Path, written: JsonObject) -> tuple[dict[str, tuple[str, ...]], dict[str, int]]:

@@ -16,7 +16,9 @@ MIN_ROWS = 64
 
 
 class Columns:
-    """Arrays of equal length. Growing replaces them, so do not hold on to one while rows are added."""
+    """A table of equally long numpy arrays, by key. Growing replaces the arrays, so do not keep one while adding
+    rows.
+    """
 
     def __init__(self) -> None:
         self.capacity = MIN_ROWS

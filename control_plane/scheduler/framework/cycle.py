@@ -52,7 +52,8 @@ class Misfit:
     nodes: int
     rejections: tuple[Rejection, ...] = ()
     outside: Rows | None = None
-    """The rows that pass every filter but are excluded by the caller's `within`. The caller knows why."""
+    """The rows of nodes that pass every filter but that the caller of `decide` excluded, or None if it excluded none.
+    """
 
     @property
     def plugins(self) -> tuple[str, ...]:
@@ -145,8 +146,7 @@ def decide(
     within: Mask | None = None,
     nominated: str = "",
 ) -> Placement | Misfit:
-    """Choose a node for a pod, or return a Misfit.
-
+    """Choose a node for a pod, or return a `Misfit` that says why no node fits.
     Only rows in `within` may be chosen. `nominated` is the node on which pods were preempted for this one.
     """
     left, ruled_out = feasible(info, snapshot, profile)

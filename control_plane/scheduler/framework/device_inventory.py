@@ -46,7 +46,10 @@ class DeviceInventory:
         freed: Callable[[], None],
         reconsider: Callable[[JsonObject], None],
     ) -> None:
-        """`freed` is called when devices may have become available, and `reconsider` when a pod's claims change."""
+        """Create an empty inventory, whose informers start later.
+        `freed` is called when devices may have become available, and `reconsider` with a pod whose claims have
+        changed.
+        """
         self._factory, self._client, self._pods, self._snapshot = factory, client, pods, snapshot
         self.host = host
         self._freed, self._reconsider = freed, reconsider
@@ -89,8 +92,7 @@ class DeviceInventory:
     # Tracking the nodes on which allocation results may have changed
 
     def stamps(self, rows_of: Callable[[JsonObject], Mask]) -> Ints:
-        """Return a stamp per node that changes whenever an input of allocation on that node does.
-
+        """Return a version number per node, which changes whenever an input of device allocation on that node does.
         `rows_of` returns the rows that match a node selector.
         """
         self._drop_overtaken()

@@ -11,7 +11,7 @@ from argosy.control_plane.scheduler.framework.columns import Columns, Ints, Mask
 from argosy.objects.types import JsonObject
 
 MAX_KEYS = 512
-"""The most label keys with a column. The least recently used one is evicted."""
+"""The maximum number of label keys that have a column. The least recently used column is evicted."""
 ABSENT = -1
 
 
@@ -24,7 +24,9 @@ class LabelColumns:
         self._values: OrderedDict[str, dict[str, int]] = OrderedDict()
 
     def ids(self, key: str) -> Ints:
-        """Return the number of each row's value for a label key, or ABSENT where the node lacks the label."""
+        """Return, for each node's row, the integer ID of its value for a label key, or `ABSENT` if it lacks the
+        label.
+        """
         values = self._values.get(key)
         if values is None:
             values = self._make(key)

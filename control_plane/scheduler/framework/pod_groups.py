@@ -18,7 +18,7 @@ from argosy.scheduling.pod_affinity import PodGroup
 T = TypeVar("T", bound=Hashable)
 
 MAX_GROUPS = 2048
-"""The most columns kept. The least recently used one is evicted."""
+"""The maximum number of pod count columns. The least recently used one is evicted."""
 
 NamespaceLabels = Mapping[str, Mapping[str, str]]
 

@@ -32,7 +32,7 @@ class HeldTerm:
 
     term: AffinityTerm
     sort: str
-    """One of required_anti, required, preferred and preferred_anti."""
+    """The kind of term: `required_anti`, `required`, `preferred` or `preferred_anti`."""
 
 
 def _held_terms(info: PodInfo) -> list[HeldTerm]:
@@ -60,7 +60,7 @@ class Snapshot:
         self.rows: dict[str, int] = {}
         self.nodes: dict[str, JsonObject] = {}
         self.models: dict[str, str] = {}
-        """The MODEL of each simulated node, by node name."""
+        """The name of the real node that each of the autoscaler's simulated nodes is modelled on, by node name."""
         self.volume_counts: dict[str, tuple[int, int]] = {}
         """The cache of `VolumeLimits` by node. An entry is dropped when a pod with PVCs is added or removed there."""
         self.namespace_labels: dict[str, Mapping[str, str]] = {}

@@ -93,7 +93,9 @@ class NodeAffinity:
     weight = 2
 
     def __init__(self, arguments: JsonObject) -> None:
-        """`addedAffinity` in the arguments applies to every pod of the profile, in addition to the pod's own."""
+        """Create the plugin. `addedAffinity` in the arguments applies to every pod of the profile, besides the pod's
+        own.
+        """
         added = arguments.get("addedAffinity", {})
         self._required: JsonObject | None = added.get(REQUIRED)
         self._preferred: list[JsonObject] = added.get(PREFERRED, [])
