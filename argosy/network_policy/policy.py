@@ -167,7 +167,7 @@ def _peer(peer: JsonObject, space: str) -> Peer | Block:
 def _ports(port: JsonObject) -> Ports:
     protocol, number = str(port.get("protocol") or "TCP"), port.get("port")
     if protocol not in PROTOCOLS:
-        raise ValueError(f"protocol {protocol}")
+        raise ValueError(f"unsupported protocol {protocol}")
     if number is None:
         return Ports(protocol)
     if isinstance(number, int):

@@ -23,7 +23,7 @@ def parse_taint(text: str) -> JsonObject:
     pair, colon, effect = text.rpartition(":")
     key, equals, value = pair.partition("=")
     if not colon or not key or not effect:
-        raise ValueError(f"{text!r} is not KEY=VALUE:EFFECT")
+        raise ValueError(f"invalid taint {text!r}: expected KEY=VALUE:EFFECT")
     return {"key": key, **({"value": value} if equals else {}), "effect": effect}
 
 

@@ -109,19 +109,21 @@ class Config:
             if getattr(self, name) <= 0:
                 raise ValueError(f"--{name.replace('_', '-')} must be positive")
         if bool(self.cluster_signing_certificate) != bool(self.cluster_signing_key):
-            raise ValueError("--cluster-signing-certificate and --cluster-signing-key belong together")
+            raise ValueError("--cluster-signing-certificate and --cluster-signing-key must be set together")
         sizes = {4: self.node_cidr_mask_size_ipv4, 6: self.node_cidr_mask_size_ipv6}
         for text in self.cluster_cidr:
             network = _network("cluster-cidr", text)
             if not network.prefixlen <= sizes[network.version] <= network.max_prefixlen:
-                raise ValueError(f"--cluster-cidr: a node's share /{sizes[network.version]} does not fit into {text}")
+                raise ValueError(
+                    f"--cluster-cidr: the per-node CIDR size /{sizes[network.version]} does not fit into {text}"
+                )
         for text in self.service_cluster_ip_range:
             _network("service-cluster-ip-range", text)
         for text in self.load_balancer_pool:
             try:
                 load_balancer.Pool(text)
             except ValueError as error:
-                raise ValueError(f"--load-balancer-pool: a CIDR or FIRST-LAST: {error}") from None
+                raise ValueError(f"--load-balancer-pool: expected a CIDR or FIRST-LAST: {error}") from None
         if not 1 <= self.max_endpoints_per_slice <= 1000:
             raise ValueError("--max-endpoints-per-slice must be between 1 and 1000")
         if not 1 <= self.mirroring_max_endpoints_per_subset <= 1000:

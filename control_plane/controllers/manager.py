@@ -67,5 +67,5 @@ def select(names: Sequence[str], *, snapshots: bool = False) -> list[type[Contro
     by_name = {kind.name: kind for kind in (with_snapshots() if snapshots else ALL)}
     for name in names:
         if name != "*" and name.removeprefix("-") not in by_name:
-            raise ValueError(f"--controllers: there is no controller {name.removeprefix('-')}")
+            raise ValueError(f"--controllers: unknown controller {name.removeprefix('-')}")
     return [kind for name, kind in by_name.items() if (name in names or "*" in names) and f"-{name}" not in names]

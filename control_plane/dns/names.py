@@ -14,7 +14,7 @@ def checked(name: str) -> str:
     """Normalize and IDNA-encode a user-written name. Raises ValueError if it is invalid or too long."""
     found = normal(name).encode("idna").decode("ascii")
     if len(found) > 253:
-        raise ValueError("a name has at most 253 characters")
+        raise ValueError("a DNS name must not be longer than 253 characters")
     return found
 
 

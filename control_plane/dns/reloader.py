@@ -65,7 +65,7 @@ class Reloader:
         await self._informers[config_maps.NAME].wait_forbidden()
         # An API server that has just started may simply not have created the Role yet.
         await asyncio.sleep(PATIENCE_S)
-        log.warning("the Corefile may not be read; the default holds until it may")
+        log.warning("not permitted to read the Corefile; using the default until access is granted")
         self._load()
         self.loaded.set()
 
@@ -85,13 +85,17 @@ class Reloader:
         except CorefileError as error:
             metrics.caches = before
             metrics.failed_reloads += 1
-            holds = "the last good one holds" if self.loaded.is_set() else "only the cluster's own names are answered"
-            log.error("Corefile not taken", error=error, meanwhile=holds)
-            self._tell(found, "Warning", "InvalidCorefile", f"{error}. Until that is mended, {holds}")
+            holds = (
+                ("the last valid Corefile stays in use")
+                if self.loaded.is_set()
+                else "only cluster names are resolved"
+            )
+            log.error("invalid Corefile rejected", error=error, meanwhile=holds)
+            self._tell(found, "Warning", "InvalidCorefile", f"{error}. Until this is fixed, {holds}")
             return
         if self.loaded.is_set():
-            log.info("Corefile taken")
-            self._tell(found, "Normal", "Reloaded", "DNS answers by the changed Corefile")
+            log.info("Corefile reloaded")
+            self._tell(found, "Normal", "Reloaded", "DNS now uses the updated Corefile")
 
     def _tell(self, found: dict[str, JsonObject], kind: str, reason: str, message: str) -> None:
         for obj in found.values():

@@ -93,7 +93,7 @@ class Dns:
                 slices = self._slices.by_index(BY_SERVICE, key) if records.headless(service) else []
                 found = records.service_records(service, slices, self.zone.domain)
             except (KeyError, TypeError, ValueError, AttributeError):
-                log.exception("service left out: it cannot be understood", service=key)
+                log.exception("skipping malformed Service", service=key)
         if self.zone.set(key, found) and changed is not None and service is not None and records.headless(service):
             self.metrics.programmed(changed)
 
@@ -158,7 +158,7 @@ class Dns:
 
     def _failed(self, exchange: Exchange) -> bytes:
         """Log an internal error and return SERVFAIL, so that the client does not wait for a timeout."""
-        log.exception("question could not be answered", peer=exchange.peer)
+        log.exception("internal error while handling a query", peer=exchange.peer)
         self.metrics.panics += 1
         exchange.plugin = ""
         return wire.refuse(exchange.question, "SERVFAIL") if exchange.question is not None else b""

@@ -113,7 +113,7 @@ class Upstream:
                 answer = await (self._udp(own, target) if udp else self._tcp(own, target))
         except (OSError, TimeoutError, asyncio.IncompleteReadError) as error:
             if target not in self._failed_s:
-                log.warning("resolver did not answer", server=target, error=repr(error))
+                log.warning("upstream resolver did not respond", server=target, error=repr(error))
             self._failed_s[target] = self._clock.monotonic()
             return None
         self._told(str(server), answer, begun_s)
@@ -138,7 +138,7 @@ class Upstream:
             size = int.from_bytes(await reader.readexactly(2), "big")
             answer = await reader.readexactly(size)
             if len(answer) < HEADER_BYTES or answer[:2] != query[:2]:
-                raise ConnectionError("no answer to the question")
+                raise ConnectionError("the response does not match the query")
             return answer
         finally:
             writer.close()
@@ -155,5 +155,5 @@ def parse_server(text: str, port: int = PORT) -> Server:
     if colon and (":" not in host or host.endswith("]")):
         text, port = host, int(digits)
     if not 0 < port < 65_536:
-        raise ValueError(f"{port} is no port")
+        raise ValueError(f"{port} is not a valid port")
     return Server(str(ipaddress.ip_address(text.strip("[]"))), port)

@@ -52,7 +52,7 @@ class Zone:
     """The records of one cluster."""
 
     def __init__(self, domain: str, namespace_exists: Callable[[str], bool] = lambda _: True) -> None:
-        """Create an empty zone. Pod names are resolved only in namespaces for which `namespace_exists` returns True."""
+        """Create an empty zone. Pod names resolve only in namespaces for which `namespace_exists` is true."""
         self.domain = names.normal(domain)
         self._namespace_exists = namespace_exists
         self._entries: dict[str, _Entry] = {}

@@ -22,7 +22,9 @@ class _Session(ssl.SSLObject):
         subject = {value for part in shown.get("subject", ()) for _, value in part}
         names = {canonical(value) for _, value in shown.get("subjectAltName", ())}
         if self.server_hostname not in names and not any(str(name).startswith(NODE_PREFIX) for name in subject):
-            raise ssl.SSLError(f"the certificate is no node's, and not valid for {self.server_hostname}")
+            raise ssl.SSLError(
+                f"the certificate does not belong to a node and is not valid for {self.server_hostname}"
+            )
 
 
 def context(ca: str, certificate: str, key: str) -> ssl.SSLContext:

@@ -80,9 +80,9 @@ class Scraper:
             if node in self._failing:
                 self._window.remove(node)
             else:
-                log.warning("a node's metrics cannot be had", node=node, error=error)
+                log.warning("cannot scrape node metrics", node=node, error=error)
             self._failing.add(node)
             return
         if node in self._failing:
             self._failing.discard(node)
-            log.info("a node's metrics can be had again", node=node)
+            log.info("scraping node metrics works again", node=node)

@@ -112,7 +112,7 @@ class MetricsServer:
                     failing = False
                 except PrometheusError as error:
                     if not failing:
-                        log.warning("Prometheus' series cannot be listed", error=error)
+                        log.warning("cannot list Prometheus series", error=error)
                     failing = True
                     self._tell(error)
             try:
@@ -125,7 +125,12 @@ class MetricsServer:
         """Report a Prometheus failure as an Event, since clients only see that a metric is missing."""
         settings = self._settings.get(self._config.adapter_config)
         if settings is not None:
-            self._events.event(settings, "Warning", "PrometheusAway", f"the metrics known before stay: {error}")
+            self._events.event(
+                settings,
+                "Warning",
+                "PrometheusAway",
+                f"cannot refresh the list of metrics from Prometheus, keeping the previous list: {error}",
+            )
 
     def _configured(self, settings: JsonObject) -> None:
         if meta.key(settings) != self._config.adapter_config:
@@ -137,8 +142,10 @@ class MetricsServer:
                 raise RuleError(f"{RULES_KEY} must be an object")
             rules = parse(loaded)
         except (RuleError, yaml_io.YamlError) as error:
-            log.error("the adapter's rules cannot be used, the old ones stay", error=error)
-            self._events.event(settings, "Warning", "InvalidRules", f"the rules before stay in force: {error}")
+            log.error("invalid adapter rules; keeping the previous rules", error=error)
+            self._events.event(
+                settings, "Warning", "InvalidRules", f"invalid rules, keeping the previous ones: {error}"
+            )
             return
         if rules.unused:
             self._events.event(settings, "Normal", "UnusedRules", rules.unused)
@@ -156,7 +163,8 @@ class MetricsServer:
     def _prometheus(self) -> Prometheus:
         if not self._url:
             raise PrometheusError(
-                f"no Prometheus is set: {URL_KEY} in the ConfigMap {self._config.adapter_config}, or --prometheus-url"
+                f"no Prometheus is configured; set {URL_KEY} in the ConfigMap {self._config.adapter_config}, or "
+                "--prometheus-url"
             )
         parts = urlsplit(self._url)
         # Whoever can edit the ConfigMap can name any server, so send the flags' token only to the flags' URL.

@@ -36,7 +36,7 @@ def main() -> None:
     try:
         uvloop.run(serve(config))
     except UserError as error:
-        log.error("not started", error=error)
+        log.error("cannot start the scheduler", error=error)
         sys.exit(2)
 
 

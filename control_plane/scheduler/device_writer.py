@@ -179,7 +179,7 @@ class DeviceWriter:
                 if delete:
                     await self._claims.delete(meta.name(claim), namespace=info.namespace, uid=meta.uid(claim))
         except ApiError as error:
-            log.info("claim was not given back", claim=meta.key(claim), code=error.code, error=error.message)
+            log.info("cannot release ResourceClaim", claim=meta.key(claim), code=error.code, error=error.message)
 
     async def drain(self) -> None:
         tasks = list(self._releases)

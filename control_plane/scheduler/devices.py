@@ -33,7 +33,7 @@ class Devices:
         queue: SchedulingQueue,
         requeue: Callable[[JsonObject], None],
     ) -> None:
-        """Create the device inventory and writer. `requeue` is called to handle an unscheduled pod as if it were new."""
+        """Create the device inventory and writer. `requeue` handles an unscheduled pod as if it were new."""
         self._pods, self._snapshot, self._queue, self._requeue = pods, snapshot, queue, requeue
         self.inventory = DeviceInventory(
             factory,

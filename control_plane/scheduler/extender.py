@@ -139,9 +139,7 @@ class Extender:
         try:
             return read(orjson.loads(response.body))
         except (ValueError, TypeError, AttributeError) as error:
-            raise ExtenderError(
-                f"failed {verb} with extender at URL {url}: its answer cannot be read: {error}"
-            ) from None
+            raise ExtenderError(f"failed {verb} with extender at URL {url}: invalid response: {error}") from None
 
 
 def _of(kind: type[T], value: object) -> T:
@@ -149,7 +147,7 @@ def _of(kind: type[T], value: object) -> T:
     if value is None:
         return kind()
     if not isinstance(value, kind):
-        raise TypeError(f"{type(value).__name__} stands where {kind.__name__} is wanted")
+        raise TypeError(f"expected {kind.__name__}, got {type(value).__name__}")
     return value
 
 

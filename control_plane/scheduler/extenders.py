@@ -107,14 +107,14 @@ def _pass_over(extender: Extender, info: PodInfo, error: ExtenderError) -> None:
     """Log an ignorable extender's error, and re-raise any other extender's."""
     if not extender.settings.ignorable:
         raise error
-    log.warning("an ignorable extender is passed over", pod=info.key, error=error)
+    log.warning("skipping an ignorable extender that failed", pod=info.key, error=error)
 
 
 async def _points(extender: Extender, info: PodInfo, nodes: Mapping[str, JsonObject]) -> dict[str, int]:
     try:
         return await extender.prioritize(info, nodes)
     except ExtenderError as error:
-        log.warning("an extender gave no scores", pod=info.key, error=error)
+        log.warning("extender failed to score nodes", pod=info.key, error=error)
         return {}
 
 

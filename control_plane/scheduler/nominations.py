@@ -36,7 +36,7 @@ class Nominations:
         self._held[info.uid] = (info, node_name)
 
     def drop(self, uid: str, goes_to: str = "") -> None:
-        """Remove a pod's nomination. Its room counts as freed unless `goes_to` is the node that it was nominated to."""
+        """Remove a pod's nomination. Its room counts as freed unless the pod moves to that same node."""
         held = self._held.pop(uid, None)
         if held is not None and held[1] != goes_to:
             self._freed()

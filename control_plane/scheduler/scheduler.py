@@ -77,7 +77,7 @@ def settings_of(config: Config) -> Settings:
 
 
 class Scheduler:
-    """The scheduler. `run()` schedules pods until it is cancelled. Tests and metrics may read its snapshot and queue."""
+    """Assigns pods to nodes until `run()` is cancelled. Tests and metrics may read its snapshot and queue."""
 
     def __init__(self, config: Config, host: Host, client: Client, http: HttpClient | None = None) -> None:
         """Set up the informers and the queue. Raises Mistake if the configuration file is invalid.
@@ -325,7 +325,7 @@ class Scheduler:
         except AllocationError as error:
             outcome = error
         except Exception as error:
-            log.exception("no decision", pod=queued.info.key)
+            log.exception("scheduling attempt failed", pod=queued.info.key)
             outcome = error
         self._conclude(queued, outcome, begun_s, has_slot=True)
 
@@ -360,10 +360,10 @@ class Scheduler:
                 left = await self._extenders.review(queued.info, outcome.candidates, self.snapshot)
                 outcome = replace(outcome, candidates=left, why_none="" if left else NO_CANDIDATE)
         except (ExtenderError, AllocationError) as error:
-            log.warning("no decision", pod=queued.info.key, error=error)
+            log.warning("scheduling attempt failed", pod=queued.info.key, error=error)
             outcome = error
         except Exception as error:
-            log.exception("no decision", pod=queued.info.key)
+            log.exception("scheduling attempt failed", pod=queued.info.key)
             outcome = error
         if self.queue.end(queued):
             self._conclude(queued, outcome, begun_s, has_slot=False)
@@ -454,7 +454,7 @@ class Scheduler:
             self._writer.unschedulable(info, f"{outcome.misfit.message()} {given_back}")
             return
         message = outcome.misfit.message(reason)
-        log.info("does not fit", pod=info.key, evaluated=outcome.misfit.nodes, why=message)
+        log.info("pod is unschedulable", pod=info.key, evaluated=outcome.misfit.nodes, why=message)
         if outcome.candidates:
             self._make_room(queued, message, outcome)
             return
@@ -469,7 +469,7 @@ class Scheduler:
         """Preempt the best candidate's victims. The pod is not retried until then, or it would pick more victims."""
         info, chosen = queued.info, min(outcome.candidates, key=preemption.Candidate.rank)
         names = [victim.key for victim in chosen.victims]
-        log.info("making room", pod=info.key, node=chosen.node_name, victims=names)
+        log.info("preempting pods", pod=info.key, node=chosen.node_name, victims=names)
         for other in self._nominated.displace(info, chosen.node_name):
             self._writer.clear_nomination(other)
         self._nominated.put(info, chosen.node_name)

@@ -108,7 +108,7 @@ class Writer:
                 self._slots.release()
             if task.cancelled() or task.exception() is not None:
                 # The binding may have succeeded. If so, the informer reports it and the pod leaves the queue.
-                work.failed(unavailable("binding was given up" if task.cancelled() else repr(task.exception())))
+                work.failed(unavailable("binding was cancelled" if task.cancelled() else repr(task.exception())))
 
         task.add_done_callback(ended)
 
@@ -215,7 +215,7 @@ class Writer:
                 type=PatchType.STRATEGIC,
             )
         except ApiError as error:
-            log.debug("condition was not written", pod=info.key, code=error.code, error=error.message)
+            log.debug("cannot write the PodScheduled condition", pod=info.key, code=error.code, error=error.message)
 
     async def _evict(self, victim: PodInfo, winner: PodInfo, node_name: str) -> bool:
         """Evict a victim, and return whether that succeeded. If not, the preemptor's next attempt selects again."""
@@ -236,7 +236,7 @@ class Writer:
             )
             await self._pods.delete(name, namespace=space, uid=victim.uid)
         except ApiError as error:
-            log.info("victim was not sent away", pod=victim.key, code=error.code, error=error.message)
+            log.info("cannot evict preemption victim", pod=victim.key, code=error.code, error=error.message)
             return error.code == 404
         text = f"Preempted by pod {winner.uid} on node {node_name}"
         self._event(winner, victim, "Normal", "Preempted", text)

@@ -158,7 +158,7 @@ def _pool(slices: Sequence[Slice], places: frozenset[Place]) -> Pool | None:
 
 
 class Pools:
-    """All ResourceSlices, indexed by pool and by the nodes that can access them, so a node's pools are found quickly."""
+    """All ResourceSlices, indexed by pool and by the nodes that can access them, for fast lookups by node."""
 
     def __init__(self) -> None:
         self._slices: dict[str, Slice] = {}

@@ -58,7 +58,7 @@ class Option(NamedTuple):
         return bool(self.spec.get("adminAccess"))
 
     def is_named(self, names: Sequence[str] | None) -> bool:
-        """Return whether the `requests` list of a constraint or configuration covers this request. An empty one does."""
+        """Return whether a constraint's or configuration's `requests` cover this request. An empty list does."""
         return not names or self.name in names or self.name.partition("/")[0] in names
 
 
@@ -93,7 +93,7 @@ def missing_class(claim: JsonObject, classes: Callable[[str], JsonObject | None]
 
 
 def candidates(claim: JsonObject, option: Option, pools: Sequence[Pool], cluster: Cluster) -> Iterator[Candidate]:
-    """Yield each device in the pools as a candidate for one request or subrequest, with the reason if it is unusable."""
+    """Yield each device in the pools as a candidate for one (sub)request, with the reason if it is unusable."""
     of_class = meta.spec(cluster.classes(option.class_name) or {})
     selectors = [
         (f"{owner}: selector #{index}", (selector.get("cel") or {}).get("expression", ""))

@@ -84,7 +84,7 @@ class CertificateController(Controller):
             request = signing.parse(obj)
             signing.check(request, str(signer))
         except signing.RequestError as error:
-            log.info("a node's request is left for people to judge", name=meta.name(obj), error=error)
+            log.info("node CSR needs manual approval", name=meta.name(obj), error=error)
             return True
         if signer == signing.CLIENT_KUBELET:
             message = await self._client_message(obj, request)
@@ -119,7 +119,7 @@ class CertificateController(Controller):
             return ""
         if not signing.is_own_serving_request(request, node):
             return ""
-        return "Auto approving kubelet serving certificate for its node, and the address that it asked from."
+        return "Auto approving kubelet serving certificate for the requesting node and its source address."
 
     async def _may(self, obj: JsonObject, subresource: str) -> bool:
         spec = meta.spec(obj)

@@ -183,9 +183,9 @@ class Signer:
         csr = x509.load_pem_x509_csr(request.pem)
         public = csr.public_key()
         if not isinstance(public, ec.EllipticCurvePublicKey | rsa.RSAPublicKey):
-            raise RequestError("only RSA and elliptic-curve keys are signed")
+            raise RequestError("unsupported public key type: use an RSA or elliptic-curve key")
         if isinstance(public, rsa.RSAPublicKey) and public.key_size < MIN_RSA_BITS:
-            raise RequestError(f"an RSA key needs {MIN_RSA_BITS} bits")
+            raise RequestError(f"the RSA key is too short: it must have at least {MIN_RSA_BITS} bits")
         now = datetime.fromtimestamp(int(self._host.clock.now()), UTC)
         end = min(now + timedelta(seconds=lifetime_s), self._certificate.not_valid_after_utc)
         builder = (

@@ -164,7 +164,10 @@ class RevisionWriter:
             if holder is not None and holder.get("uid") == meta.uid(owner) and matches(owner, found):
                 return found, collisions
             collisions += 1
-        raise RuntimeError(f"{COLLISIONS_MAX} revisions of {meta.key(owner)} have names that are taken")
+        raise RuntimeError(
+            f"cannot create a ControllerRevision for {meta.key(owner)}: all {COLLISIONS_MAX} names tried "
+            "already exist"
+        )
 
     async def delete(self, revision: JsonObject) -> None:
         await delete(self._writer, revision)

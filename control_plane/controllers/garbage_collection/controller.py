@@ -109,7 +109,7 @@ class GarbageCollector(Controller):
         try:
             found = await discover(self._client)
         except ApiError as error:
-            log.warning("cannot discover the API's resources", error=error.message)
+            log.warning("API discovery failed", error=error.message)
             return False
         self._away = bool(found.stale)
         self._kinds = {(each.group, each.kind): each for each in found.resources if "get" in each.verbs}
@@ -241,7 +241,7 @@ class GarbageCollector(Controller):
         kind = self._kind(str(reference.get("apiVersion", "")), str(reference.get("kind", "")))
         if kind is None:
             self._changed.set()
-            log.info("an owner's kind is not served", kind=reference.get("kind"), uid=node.identity.uid)
+            log.info("owner kind is not served by the API server", kind=reference.get("kind"), uid=node.identity.uid)
             return "solid"
         if kind.namespaced and not node.identity.namespace:
             self._tell_invalid(node.identity, reference)

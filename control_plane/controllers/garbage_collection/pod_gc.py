@@ -55,7 +55,7 @@ class PodGarbageCollector(Controller):
             try:
                 await collect()
             except ApiError as error:
-                log.info("pods were not collected", round=collect.__name__, error=error.message)
+                log.info("pod garbage collection failed", round=collect.__name__, error=error.message)
         return self.config.pod_gc_period
 
     async def _terminated(self) -> None:
@@ -118,7 +118,7 @@ class PodGarbageCollector(Controller):
             if error.code not in (404, 409):
                 raise
             return
-        log.info("collected pod", pod=meta.key(pod))
+        log.info("garbage-collected pod", pod=meta.key(pod))
 
 
 def surplus(finished: Sequence[JsonObject], threshold: int) -> list[JsonObject]:

@@ -73,14 +73,14 @@ class LocalPathContents(Controller):
                 await with_finalizers(writer, content, remove=[snapshots.CONTENT_PROTECTION])
         elif node:
             if not is_there:
-                await self._fail(content, f"The snapshot's data are on node {node}, which is not in the cluster")
+                await self._fail(content, f"The snapshot's data is on node {node}, which is not in the cluster")
         else:
             node, _, folder = snapshots.handle(content).partition("/")
             if node and folder and not names.check_label_value(node):
                 patch = {"metadata": {"uid": meta.uid(content), "labels": {snapshots.MANAGED_BY: node}}}
                 await writer.patch(meta.name(content), patch)
             else:
-                await self._fail(content, "A snapshotHandle of local-path has the form NODE/FOLDER")
+                await self._fail(content, "A local-path snapshotHandle must have the form NODE/DIRECTORY")
 
     async def _fail(self, content: JsonObject, message: str) -> None:
         if snapshots.error_message(content) != message:

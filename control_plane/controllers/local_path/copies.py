@@ -115,7 +115,7 @@ class LocalPathClones(Copies):
         if volume is None or not is_bound_to(volume, source) or meta.status(volume).get("phase") != "Bound":
             raise Unavailable(f"the PVC DataSource {name} must have a status of Bound")
         if not storage.local_node(volume):
-            raise Unavailable(f"the volume of {name} is not of the provisioner {storage.LOCAL_PATH_PROVISIONER}")
+            raise Unavailable(f"the volume of PVC {name} was not provisioned by {storage.LOCAL_PATH_PROVISIONER}")
         if storage.claim_bytes(claim) < storage.claim_bytes(source):
             raise Unavailable(
                 "the new PVC request must be greater than or equal in size to the specified PVC data source, "
@@ -154,4 +154,6 @@ class NoRestores(Copies):
     kind = snapshots.FROM_SNAPSHOT
 
     def original(self, key: str, claim: JsonObject) -> tuple[str, str]:
-        raise Unavailable("this cluster has no snapshots of local-path; `argosy addons add snapshots` adds them")
+        raise Unavailable(
+            "local-path snapshots are not enabled in this cluster; enable them with `argosy addons add snapshots`"
+        )

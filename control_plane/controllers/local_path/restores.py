@@ -31,7 +31,9 @@ class LocalPathRestores(Copies):
             raise Unavailable(f"snapshot {name} is not bound")
         if not snapshots.is_local(content):
             driver = meta.spec(content)["driver"]
-            raise Unavailable(f"snapshot {name} is of the driver {driver}, not of {storage.LOCAL_PATH_PROVISIONER}")
+            raise Unavailable(
+                f"snapshot {name} belongs to the driver {driver}, not to {storage.LOCAL_PATH_PROVISIONER}"
+            )
         if snapshots.is_released(content):
             raise Unavailable(f"snapshot {name} is currently being deleted")
         if not snapshots.is_ready(content) or not snapshots.local_node(content):

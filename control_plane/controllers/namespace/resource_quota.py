@@ -127,7 +127,7 @@ class ResourceQuotaController(Controller):
         try:
             found = await discover(self._client)
         except ApiError as error:
-            log.warning("cannot discover the API's resources", error=error.message)
+            log.warning("API discovery failed", error=error.message)
             return
         before = set(self._resources)
         self._resources = {

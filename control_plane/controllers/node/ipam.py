@@ -34,7 +34,7 @@ class CidrSet:
         """
         self.network: Cidr = ipaddress.ip_network(network)
         if not self.network.prefixlen <= mask_bits <= self.network.max_prefixlen:
-            raise ValueError(f"a node's share /{mask_bits} does not fit into {network}")
+            raise ValueError(f"the per-node CIDR size /{mask_bits} does not fit into {network}")
         self._mask_bits = mask_bits
         self._size = 1 << (self.network.max_prefixlen - mask_bits)
         self._count = 1 << (mask_bits - self.network.prefixlen)
@@ -126,7 +126,7 @@ class NodeIpamController(Controller):
 
     @property
     def workers(self) -> int:
-        """The number of workers, as upstream. They cannot race: no await lies between choosing and reserving a CIDR."""
+        """The number of workers, as upstream. They cannot race: a CIDR is chosen and reserved with no await."""
         return 30
 
     def _seen(self, node: JsonObject) -> None:
@@ -203,7 +203,7 @@ class NodeIpamController(Controller):
             self._wanting[key] = None
             message = f"Node {key} status is now: CIDRNotAvailable"
             self.events.event(node, "Normal", "CIDRNotAvailable", message)
-            raise RuntimeError(f"no pod network is left for node {key}")
+            raise RuntimeError(f"no free pod CIDR is left for node {key}")
         texts = [str(share) for share in shares]
         metadata = {"uid": meta.uid(live), "resourceVersion": meta.resource_version(live)}
         try:
@@ -216,7 +216,7 @@ class NodeIpamController(Controller):
             raise
         self._wanting.pop(key, None)
         self._former.pop(key, None)
-        log.info("node got its pod networks", node=key, cidrs=",".join(texts))
+        log.info("assigned pod CIDRs to node", node=key, cidrs=",".join(texts))
         return None
 
 

@@ -96,9 +96,9 @@ class NodeLifecycleController(Controller):
         try:
             await self.writer(NODES).update_status({**node, "status": status})
         except ApiError as error:
-            log.info("a lost node was not marked", node=meta.name(node), error=error.message)
+            log.info("cannot mark node as unreachable", node=meta.name(node), error=error.message)
             return
-        log.warning("node is lost", node=meta.name(node))
+        log.warning("node is unreachable", node=meta.name(node))
         if was_ready:
             message = f"Node {meta.name(node)} status is now: NodeNotReady"
             self.events.event(_reference(node), "Normal", "NodeNotReady", message)
@@ -152,7 +152,9 @@ class NodeLifecycleController(Controller):
         disrupted = self._all_lost(self._zones())
         if disrupted == self._disrupted:
             return
-        log.warning("all nodes are lost: nothing is evicted" if disrupted else "nodes are back: evictions go on")
+        log.warning(
+            "no node is ready: pausing evictions" if disrupted else "nodes are ready again: resuming evictions"
+        )
         if not disrupted:
             self._signs.renew_all()
         self._disrupted = disrupted
@@ -208,11 +210,11 @@ class NodeLifecycleController(Controller):
                 node, health.with_evicting_taint(health.taints_of(node), key, self.host.clock.now())
             )
         except ApiError as error:
-            log.info("a lost node was not tainted", node=name, error=error.message)
+            log.info("cannot add the NoExecute taint to node", node=name, error=error.message)
             waiting[name] = None
             return
         self._next_s[zone] = now + 1 / rate
-        log.warning("node is being evicted", node=name, taint=key)
+        log.warning("tainted node to evict its pods", node=name, taint=key)
 
 
 def _facts(node: JsonObject) -> tuple[object, ...]:

@@ -122,7 +122,7 @@ def is_mirrored(endpoints: JsonObject, service: JsonObject) -> bool:
 
 
 def mirror(endpoints: JsonObject, most: int) -> tuple[dict[Group, list[JsonObject]], int]:
-    """Return the endpoints of each slice, by IP family and ports, and how many addresses exceeded `most` per subset."""
+    """Return the endpoints by IP family and ports, and how many addresses exceeded the limit per subset."""
     groups: dict[Group, dict[str, JsonObject]] = {}
     skipped = 0
     for subset in endpoints.get("subsets") or ():

@@ -157,7 +157,7 @@ class ServiceLbController(Controller):
             self._failed(service, f"address {asked} is not in the load balancer pool")
             return ()
         if asked and family_of(asked) not in families:
-            self._failed(service, f"address {asked} is not of the Service's IP family, {families[0]}")
+            self._failed(service, f"address {asked} does not match the Service's IP family, {families[0]}")
             return ()
         found = tuple(self._address_for(service, family, of_family([asked], family)) for family in families)
         return found if all(found) else ()
@@ -181,7 +181,7 @@ class ServiceLbController(Controller):
             for address in pool:
                 if self._is_free(address, key):
                     return address
-        lack = "no address is free in the load balancer pool"
+        lack = "the load balancer pool has no free addresses"
         self._failed(service, lack if pools else f"the load balancer pool has no {family} addresses")
         return ""
 
@@ -224,7 +224,7 @@ class ServiceLbController(Controller):
             return AGAIN_S
         chosen = max(eligible, key=lambda node: hashlib.sha256(f"{addresses[0]} {node}".encode()).digest())
         await self._patch(service, {"metadata": {"annotations": {NODE_ANNOTATION: chosen}}})
-        self.events.event(service, "Normal", "NodeAssigned", f"Node {chosen} answers for {' and '.join(addresses)}")
+        self.events.event(service, "Normal", "NodeAssigned", f"Node {chosen} announces {' and '.join(addresses)}")
         return None
 
     async def _has_let_go(self, service: JsonObject) -> bool:

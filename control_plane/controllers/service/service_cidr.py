@@ -65,7 +65,7 @@ class ServiceCidrController(Controller):
         if left_s > 0:
             return left_s
         await self._finalizers(obj, [each for each in meta.finalizers(obj) if each != FINALIZER])
-        log.info("no Service needs the range any more", name=meta.name(obj))
+        log.info("removed finalizer from unused ServiceCIDR", name=meta.name(obj))
         return None
 
     def _is_needed(self, obj: JsonObject) -> bool:

@@ -49,7 +49,10 @@ def new_content(snapshot: JsonObject, class_: JsonObject, volume: JsonObject) ->
     if not driver:
         raise ValueError(f"cannot find CSI PersistentVolumeSource for volume {meta.name(volume)}")
     if class_["driver"] != driver:
-        raise ValueError(f"class {meta.name(class_)} is of the driver {class_['driver']}, the volume of {driver}")
+        raise ValueError(
+            f"VolumeSnapshotClass {meta.name(class_)} is for the driver {class_['driver']}, but the volume uses "
+            f"{driver}"
+        )
     node, parameters = storage.local_node(volume), class_.get("parameters") or {}
     if node and parameters:
         raise ValueError(f"parameters of a VolumeSnapshotClass are not supported: {', '.join(sorted(parameters))}")

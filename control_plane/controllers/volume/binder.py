@@ -176,7 +176,7 @@ class VolumeBinder(Controller):
         found = storage.default_class(self._classes.list())
         if found is None:
             return False
-        log.info("claim gets the default class", claim=meta.key(claim), storage_class=meta.name(found))
+        log.info("assigning the default StorageClass to PVC", claim=meta.key(claim), storage_class=meta.name(found))
         await self._write_claim({**claim, "spec": {**meta.spec(claim), "storageClassName": meta.name(found)}})
         return True
 

@@ -37,4 +37,6 @@ def families(claims: Sequence[JsonObject], volumes: Sequence[JsonObject]) -> Ite
             if (meta.status(claim).get("phase") == "Bound") == is_bound
         )
         labels = ("namespace", "storage_class", "volume_attributes_class")
-        yield family("gauge", f"pv_collector_{word}_pvc_count", f"Claims that are {word}", of_claims, labels)
+        yield family(
+            "gauge", f"pv_collector_{word}_pvc_count", f"Persistent volume claims that are {word}", of_claims, labels
+        )

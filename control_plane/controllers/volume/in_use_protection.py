@@ -47,7 +47,7 @@ class _Protection(Controller):
 
     async def _take(self, obj: JsonObject) -> None:
         await self._write(obj, [each for each in meta.finalizers(obj) if each != self.finalizer])
-        log.info("may be deleted", resource=self.resource.plural, name=meta.key(obj))
+        log.info("removed in-use protection finalizer", resource=self.resource.plural, name=meta.key(obj))
 
     async def _write(self, obj: JsonObject, finalizers: list[str]) -> None:
         try:

@@ -26,12 +26,12 @@ def counted(item: Directive, least: int, most: int | None = None) -> tuple[str, 
     most = least if most is None else most
     if not least <= len(item.arguments) <= most:
         wanted = str(least) if least == most else f"{least} to {most}"
-        raise item.error(f"takes {wanted} arguments, not {len(item.arguments)}")
+        raise item.error(f"wrong number of arguments: expected {wanted}, got {len(item.arguments)}")
     return item.arguments
 
 
 def unsupported(item: Directive, supported: str) -> CorefileError:
-    return item.error(f"is not supported; there are: {supported.replace(' ', ', ')}")
+    return item.error(f"not supported; use one of: {supported.replace(' ', ', ')}")
 
 
 def zones(item: Directive, words: Sequence[str], otherwise: Zones = ALL) -> Zones:
@@ -45,7 +45,7 @@ def _zones(item: Directive, word: str) -> list[str]:
     try:
         network = ipaddress.ip_network(word, strict=False)
     except ValueError:
-        raise item.error(f"{word} is neither a zone nor a range of addresses") from None
+        raise item.error(f"{word} is not a valid zone or CIDR") from None
     label_bits = 8 if network.version == 4 else 4
     whole = network.prefixlen + -network.prefixlen % label_bits
     open_labels = (network.max_prefixlen - whole) // label_bits
@@ -55,7 +55,7 @@ def _zones(item: Directive, word: str) -> list[str]:
 
 def number(item: Directive, word: str, least: int = 0, most: int = MAX_TTL_S) -> int:
     if not (word.isascii() and word.isdigit() and len(word) < 12 and least <= int(word) <= most):
-        raise item.error(f"{word} is no number from {least} to {most}")
+        raise item.error(f"{word} is not a number from {least} to {most}")
     return int(word)
 
 
@@ -65,7 +65,7 @@ def seconds(item: Directive, word: str) -> float:
     except ValueError:
         found = -1.0
     if found < 0:
-        raise item.error(f"{word} is no duration such as 30s")
+        raise item.error(f"{word} is not a valid duration, such as 30s")
     return found
 
 
@@ -73,7 +73,7 @@ def rcode(item: Directive, word: str) -> int:
     if word.upper() in RCODES:
         return RCODES.index(word.upper())
     if not word.isdigit():
-        raise item.error(f"{word} is no response code such as NXDOMAIN")
+        raise item.error(f"{word} is not a valid response code, such as NXDOMAIN")
     return number(item, word, 0, len(RCODES) - 1)
 
 
@@ -81,4 +81,4 @@ def regex(item: Directive, word: str) -> Pattern:
     try:
         return compile_pattern(word)
     except PatternError:
-        raise item.error(f"{word} is no regular expression") from None
+        raise item.error(f"{word} is not a valid regular expression") from None

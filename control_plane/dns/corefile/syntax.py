@@ -68,7 +68,7 @@ def parse(files: Mapping[str, str]) -> tuple[Directive, ...]:
     servers = _Imports(files).expand(_read(MAIN, files[MAIN]), 0)
     for server in servers:
         if server.block is None:
-            raise server.error("a server block is its zones and then a `{`, with a space before it")
+            raise server.error("expected a server block: its zones, then a space and `{`")
     return servers
 
 
@@ -86,13 +86,15 @@ def _tokens(name: str, text: str) -> Iterator[_Token]:
     for found in _TOKEN.finditer(text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n")):
         quoted, word = found["quoted"], found["word"]
         if variable := _VARIABLE.search(quoted or word or ""):
-            raise CorefileError(f"{name}:{line}: {variable[0]}: there are no environment variables; write the value")
+            raise CorefileError(
+                f"{name}:{line}: {variable[0]}: environment variables are not supported; write the value instead"
+            )
         if found["end"]:
             yield "end", "", line
         elif quoted is not None:
             yield "word", quoted.replace('\\"', '"'), line
         elif word and word.startswith('"'):
-            raise CorefileError(f"{name}:{line}: a quotation mark is never closed")
+            raise CorefileError(f"{name}:{line}: missing closing quotation mark")
         elif word:
             yield word if word in ("{", "}") else "word", word, line
         line += found[0].count("\n")
@@ -113,7 +115,7 @@ def _block(tokens: Iterator[_Token], name: str, depth: int, opened: int = 0) -> 
                 last = found.pop()
                 words, where = list(last.words), last.where
             if not words or depth == MAX_DEPTH:
-                raise CorefileError(f"{name}:{line}: no block can begin here")
+                raise CorefileError(f"{name}:{line}: unexpected `{{`: a block cannot start here")
             found.append(Directive(tuple(words), _block(tokens, name, depth + 1, line), where))
             words = []
         elif words and not (kind == "end" and not opened and words[-1].endswith(",")):
@@ -121,7 +123,9 @@ def _block(tokens: Iterator[_Token], name: str, depth: int, opened: int = 0) -> 
             words = []
         if kind == "}":
             if not opened:
-                raise CorefileError(f"{name}:{line}: this `}}` closes no block; a `{{` needs a space before it")
+                raise CorefileError(
+                    f"{name}:{line}: unexpected `}}` with no open block; a `{{` needs a space before it"
+                )
             return tuple(found)
     if opened:
         raise CorefileError(f"{name}:{opened}: this block is never closed")
@@ -148,7 +152,7 @@ class _Imports:
             self._left -= 1
             self._chars_left -= sum(map(len, item.words)) + len(item.words)
             if self._left < 0 or self._chars_left < 0 or depth > MAX_DEPTH:
-                raise item.error("too many imports, or imports in a circle")
+                raise item.error("too many imports, or circular imports")
             if item.name == "import":
                 found += self.expand(self._imported(item), depth + 1)
             elif item.block is None:
@@ -161,7 +165,7 @@ class _Imports:
 
     def _imported(self, item: Directive) -> tuple[Directive, ...]:
         if len(item.arguments) != 1 or item.block is not None:
-            raise item.error("takes one file, pattern or snippet")
+            raise item.error("expected exactly one file, pattern or snippet")
         (wanted,) = item.arguments
         if wanted in self._snippets:
             return self._snippets[wanted]
@@ -174,7 +178,9 @@ class _Imports:
         folder, pattern = posixpath.split(exact := path_of(wanted))
         if not set(pattern) & set("*?["):
             if exact not in self._files:
-                raise item.error(f"{wanted} is no snippet, and no key of the ConfigMaps coredns and coredns-custom")
+                raise item.error(
+                    f"{wanted} is neither a snippet nor a key of the coredns or coredns-custom ConfigMap"
+                )
             return [exact]
         self._comparisons_left -= len(self._files)
         self._patterns += 1

@@ -53,5 +53,7 @@ class Setup:
 
     def only(self) -> Directive:
         if len(self.directives) > 1:
-            raise self.directives[1].error(f"may stand once in a server block, and is at {self.directives[0].where}")
+            raise self.directives[1].error(
+                f"allowed only once per server block, and already used at {self.directives[0].where}"
+            )
         return self.directives[0]

@@ -40,7 +40,7 @@ class Chains:
 
     def __init__(self, files: Mapping[str, str], around: Surroundings) -> None:
         if syntax.MAIN not in files:
-            raise CorefileError("there is no key Corefile")
+            raise CorefileError("the ConfigMap has no Corefile key")
         self._chains: dict[str, Handler] = {}
         self.recursion = False
         """True if the Corefile has a `forward` directive."""
@@ -49,11 +49,11 @@ class Chains:
             chain = _chain(server, zones, files, around)
             for zone in zones:
                 if zone in self._chains:
-                    raise CorefileError(f"{server.where}: the zone {zone or '.'} has a server block already")
+                    raise CorefileError(f"{server.where}: the zone {zone or '.'} already has a server block")
                 self._chains[zone] = chain
             self.recursion |= any(item.name == "forward" for item in server.options)
         if not self._chains:
-            raise CorefileError("Corefile: there is no server block")
+            raise CorefileError("Corefile: no server block found")
 
     async def __call__(self, exchange: Exchange, question: wire.Question) -> bytes:
         zone = names.closest(question.normal, self._chains)

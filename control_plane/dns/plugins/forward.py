@@ -61,7 +61,7 @@ class _Forward:
             case ("tls_servername", name):
                 self._tls_name = name
             case ("tls", _, *_):
-                raise option.error("files of certificates are not supported: the machine's authorities are trusted")
+                raise option.error("certificate files are not supported: the system's CAs are used instead")
             case ("tls",) | ("max_fails" | "health_check" | "expire", _, *_):
                 pass  # Ignored: no connections are kept, and `Upstream` detects unhealthy servers from real queries.
             case _:
@@ -77,7 +77,7 @@ class _Forward:
             name, _, port = own.partition(":")
             server = parse_server(address, arguments.number(item, port, 1, 65_535) if port else TLS_PORT)
         except ValueError:
-            raise item.error(f"{word} is none of IP, IP:PORT, tls://IP and {RESOLV_CONF}") from None
+            raise item.error(f"invalid upstream {word}: expected IP, IP:PORT, tls://IP or {RESOLV_CONF}") from None
         return [server._replace(tls_name=name or self._tls_name or server.host)]
 
     async def __call__(self, exchange: Exchange, question: wire.Question) -> bytes:

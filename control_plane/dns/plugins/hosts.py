@@ -36,10 +36,12 @@ class Hosts:
         self._reverse: dict[str, dict[Record, None]] = {}
         text = setup.files.get(path_of(file))
         if text is None and file != OWN_FILE:
-            log.warning("hosts: the file is no key of the ConfigMap", file=file, where=item.where)
+            log.warning("hosts: file not found among the ConfigMap's keys", file=file, where=item.where)
         for line in (text or "").removeprefix("\ufeff").splitlines():
             if (words := line.partition("#")[0].split()) and not self._add(words):
-                log.warning("hosts: line left out, it is no address with names", file=file, line=line)
+                log.warning(
+                    "hosts: skipping invalid line, expected an IP address and host names", file=file, line=line
+                )
         for option in item.options:
             self._take(option)
 
@@ -54,7 +56,9 @@ class Hosts:
             case ("reload", word):
                 arguments.seconds(option, word)  # Only validated, because changes apply immediately.
             case words if not self._add(words):
-                raise option.error("is no address with names, and none of ttl, no_reverse, reload, fallthrough")
+                raise option.error(
+                    "expected an IP address and host names, or one of: ttl, no_reverse, reload, fallthrough"
+                )
 
     def _add(self, words: Sequence[str]) -> bool:
         try:

@@ -21,7 +21,9 @@ class Kubernetes:
         self._zones = arguments.zones(item, item.arguments, setup.zones)
         for zone in self._zones:
             if zone != domain and not names.within(zone, REVERSE_ZONES):
-                raise item.error(f"the cluster's domain is {domain}, not {zone or '.'}; `rewrite` can add another")
+                raise item.error(
+                    f"the cluster domain is {domain}, not {zone or '.'}; use `rewrite` to serve another domain"
+                )
         self._pods = (f"pod.{domain}",)
         self._has_pods = False
         self._ttl_s = wire.TTL_S

@@ -53,11 +53,11 @@ def _rule(item: Directive) -> _Rule:
     text = text.replace("{common}", COMMON).replace("{combined}", COMBINED)
     for found in _PLACEHOLDER.finditer(text):
         if found[0] not in COMBINED:
-            raise item.error(f"{found[0]} is not supported; there are those of `{COMBINED}`")
+            raise item.error(f"{found[0]} is not supported; use the placeholders in `{COMBINED}`")
     classes: set[str] = set()
     for option in item.options:
         if option.name != "class" or not option.arguments or not set(option.arguments) <= set(CLASSES):
-            raise option.error(f"there is only `class`, with any of {', '.join(CLASSES)}")
+            raise option.error(f"the only supported option is `class`, with any of: {', '.join(CLASSES)}")
         classes.update(option.arguments)
     return _Rule(arguments.zones(item, words), text, frozenset(classes or {"all"}))
 

@@ -82,7 +82,7 @@ def _rule(item: Directive) -> tuple[Rule, bool]:
     field = words.pop(0).lower() if words else ""
     makers = {"name": _name_rule, "type": _type_rule, "ttl": _ttl_rule, "rcode": _rcode_rule}
     if field not in makers:
-        raise item.error(f"the field `{field}` is not supported; there are: {', '.join(makers)}")
+        raise item.error(f"the field `{field}` is not supported; use one of: {', '.join(makers)}")
     return makers[field](item, words), mode == "stop"
 
 
@@ -91,7 +91,7 @@ def _match(item: Directive, words: list[str], count: int) -> tuple[str, list[str
     if len(words) == count:
         return "exact", words
     if len(words) < count or words[0].lower() not in MATCHES:
-        raise item.error(f"wants one of {', '.join(MATCHES)}, and then {count} words")
+        raise item.error(f"expected one of {', '.join(MATCHES)}, followed by {count} arguments")
     return words[0].lower(), words[1:]
 
 
@@ -155,7 +155,9 @@ def _answer_options(item: Directive, words: Sequence[str]) -> tuple[bool, list[C
                 change = _rename_owners if part == "name" else _rename_values
                 changes.append(partial(change, _rename(item, "regex", old, new)))
             case _:
-                raise item.error("after the names come `answer auto`, `answer name FROM TO`, `answer value FROM TO`")
+                raise item.error(
+                    "expected `answer auto`, `answer name FROM TO` or `answer value FROM TO` after the names"
+                )
     return is_auto, changes
 
 
@@ -177,7 +179,7 @@ def _rename_values(rename: Rename, reply: Message) -> None:
 def _type_rule(item: Directive, words: list[str]) -> Rule:
     kinds = [word.upper() for word in words]
     if len(kinds) != 2 or not all(map(wire.is_type, kinds)):
-        raise item.error("`type` wants two types of records, such as AAAA A")
+        raise item.error("`type` needs two record types, such as AAAA A")
 
     def rule(asked: _Asked) -> bool:
         if asked.type != kinds[0]:
@@ -206,7 +208,7 @@ def _ttl_rule(item: Directive, words: list[str]) -> Rule:
     least = arguments.number(item, low or "0")
     most = arguments.number(item, high or str(arguments.MAX_TTL_S), least) if dash else least
     if len(rest) != 2:
-        raise item.error("`ttl` wants a name, and seconds or a range of them")
+        raise item.error("`ttl` needs a name and a number or range of seconds")
 
     def change(reply: Message) -> None:
         for record in reply.records():
@@ -218,7 +220,7 @@ def _ttl_rule(item: Directive, words: list[str]) -> Rule:
 def _rcode_rule(item: Directive, words: list[str]) -> Rule:
     kind, (name, *codes) = _match(item, words, 3)
     if len(codes) != 2:
-        raise item.error("`rcode` wants a name and two response codes")
+        raise item.error("`rcode` needs a name and two response codes")
     old, new = (arguments.rcode(item, code) for code in codes)
 
     def change(reply: Message) -> None:

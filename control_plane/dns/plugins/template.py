@@ -44,7 +44,7 @@ class _Template:
         self._around, self._following = setup.around, following
         kinds = [word.upper() for word in item.arguments[:2]]
         if len(kinds) < 2 or kinds[0] not in RdataClass.__members__ or not wire.is_type(kinds[1]):
-            raise item.error("wants a class and a type first, such as IN A or ANY ANY")
+            raise item.error("expected a class and a type first, such as IN A or ANY ANY")
         self._class, self._type = kinds
         self._zones = arguments.zones(item, item.arguments[2:], setup.zones)
         self._patterns: list[Pattern] = []
@@ -63,7 +63,7 @@ class _Template:
                 for action in _ACTION.finditer(" ".join(option.arguments)):
                     if not _FIELD.fullmatch(action[1]):
                         fields = ".Name, .Zone, .Type, .Class, .Remote, .Group.NAME, index .Match N"
-                        raise option.error(f"{action[0]} is not supported; there are: {fields}")
+                        raise option.error(f"{action[0]} is not supported; use one of: {fields}")
                 self._records += [(section, text) for text in option.arguments]
             case ("rcode", word):
                 self._rcode = arguments.rcode(option, word)

@@ -129,7 +129,7 @@ class Adapter:
         try:
             return await self._prometheus().query(promql, self._clock.now())
         except PrometheusError as error:
-            log.warning("a metric cannot be had", query=promql, error=error)
+            log.warning("Prometheus query failed", query=promql, error=error)
             raise errors.internal(f"unable to fetch metrics: {error}") from None
 
     async def _names(self, target: CustomTarget, selector: Selector) -> list[str]:

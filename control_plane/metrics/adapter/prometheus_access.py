@@ -24,6 +24,6 @@ def access(ca_file: str, certificate: str, key: str, token_file: str, headers: S
     for item in headers:
         name, equals, value = item.partition("=")
         if not equals or not name.strip():
-            raise ValueError(f"--prometheus-header {item}: NAME=VALUE")
+            raise ValueError(f"--prometheus-header {item}: expected NAME=VALUE")
         found[name.strip()] = value.strip()
     return HttpCredentials(found, tls, token_file)

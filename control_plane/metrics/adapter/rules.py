@@ -100,7 +100,11 @@ def parse(config: JsonObject) -> Rules:
     unknown = sorted(config.keys() - {"rules", "externalRules", "resourceRules"})
     if unknown:
         raise RuleError(f"unknown field {unknown[0]}")
-    unused = "resourceRules have no effect: cpu and memory come from the nodes" if config.get("resourceRules") else ""
+    unused = (
+        ("resourceRules are ignored: CPU and memory metrics come from the kubelets")
+        if config.get("resourceRules")
+        else ""
+    )
     return Rules(_rules(config, "rules"), _rules(config, "externalRules"), unused)
 
 
@@ -123,12 +127,12 @@ def _rule(where: str, item: object) -> Rule:
     name = item.get("name") or {}
     matches = _pattern(f"{where}.name.matches", name.get("matches") or ".*")
     if matches.groups > 1 and not name.get("as"):
-        raise RuleError(f"{where}.name.as is required, as matches has several groups")
+        raise RuleError(f"{where}.name.as is required because name.matches has more than one group")
     becomes = name.get("as") or ("$1" if matches.groups == 1 else "$0")
     filters = item.get("seriesFilters") or []
     for each in filters:
         if bool(each.get("is")) == bool(each.get("isNot")):
-            raise RuleError(f"{where}.seriesFilters: each has either is or isNot")
+            raise RuleError(f"{where}.seriesFilters: each filter must have exactly one of `is` and `isNot`")
     resources = item.get("resources") or {}
     labels = {}
     for label, target in (resources.get("overrides") or {}).items():
@@ -153,7 +157,7 @@ def _pattern(where: str, text: str) -> re.Pattern[str]:
     try:
         return re.compile(text)
     except re.error as error:
-        raise RuleError(f"{where}: {text!r} is no regular expression: {error}") from None
+        raise RuleError(f"{where}: {text!r} is not a valid regular expression: {error}") from None
 
 
 def _qualify(resource: str, group: str) -> str:

@@ -42,7 +42,7 @@ def check_unique(found: Findings, path: Path, keys: Iterable[Hashable]) -> None:
     seen = set()
     for at, key in enumerate(keys):
         if key in seen:
-            found.mistake((*path, at), f"{key} is there a second time")
+            found.mistake((*path, at), f"duplicate entry {key}")
         seen.add(key)
 
 
@@ -53,7 +53,7 @@ def _preemption(found: Findings, path: Path, arguments: JsonObject) -> None:
 
 def _devices(found: Findings, path: Path, arguments: JsonObject) -> None:
     if "filterTimeout" in arguments and not 0 < parse_go(arguments["filterTimeout"]) <= FILTER_TIMEOUT_S:
-        found.note((*path, "filterTimeout"), f"{FILTER_TIMEOUT_S:.0f}s is the most, and is used instead")
+        found.note((*path, "filterTimeout"), f"the maximum is {FILTER_TIMEOUT_S:.0f}s, which is used instead")
     if parse_go(arguments.get("bindingTimeout", "1s")) < 1:
         found.mistake((*path, "bindingTimeout"), "must be at least 1 second")
 
@@ -65,7 +65,7 @@ def _affinity(found: Findings, path: Path, arguments: JsonObject) -> None:
         here, listed = (*path, REQUIRED, "nodeSelectorTerms"), added[REQUIRED]["nodeSelectorTerms"]
         terms += [((*here, at), term) for at, term in enumerate(listed)]
         if not listed:
-            found.mistake(here, "at least one is wanted")
+            found.mistake(here, "at least one term is required")
     for here, term in terms:
         for error in validate_node_selector({"nodeSelectorTerms": [term]}, ""):
             found.mistake(here, f"{error.field.partition('].')[2]}: {error.message}")
@@ -80,11 +80,11 @@ def _fit(found: Findings, path: Path, arguments: JsonObject) -> None:
     ratio, here = strategy.get("requestedToCapacityRatio"), (*path, "requestedToCapacityRatio")
     if strategy.get("type") != RATIO:
         if ratio is not None:
-            found.mistake(here, f"is for the type {RATIO}")
+            found.mistake(here, f"applies only to the type {RATIO}")
     elif ratio is None or not ratio["shape"]:
         found.mistake(here, f"the type {RATIO} needs a shape with at least one point")
     elif any(low >= high for low, high in pairwise(point.get("utilization", 0) for point in ratio["shape"])):
-        found.mistake((*here, "shape"), "utilization must rise from point to point")
+        found.mistake((*here, "shape"), "utilization must increase from point to point")
 
 
 def _spread(found: Findings, path: Path, arguments: JsonObject) -> None:
@@ -94,7 +94,10 @@ def _spread(found: Findings, path: Path, arguments: JsonObject) -> None:
     check_unique(found, here, (f"{item['topologyKey']} with {item['whenUnsatisfiable']}" for item in listed))
     for at, item in enumerate(listed):
         if "labelSelector" in item:
-            found.mistake((*here, at, "labelSelector"), "leave it out: a pod's Services and controller give it")
+            found.mistake(
+                (*here, at, "labelSelector"),
+                "must not be set: the selector is derived from each pod's Services and controller",
+            )
         if "matchLabelKeys" in item:
             found.note((*here, at, "matchLabelKeys"), "has no effect in a default constraint")
 

@@ -25,7 +25,7 @@ def read(found: Findings, written: list[JsonObject]) -> tuple[ExtenderSettings, 
         if extender.bind_verb and any(other.bind_verb for other in result[:at]):
             found.mistake((*_PATH, at, "bindVerb"), "only one extender can bind")
         if twice := sorted(managed & extender.resources):
-            found.mistake((*_PATH, at, "managedResources"), f"another extender manages {twice[0]}")
+            found.mistake((*_PATH, at, "managedResources"), f"another extender already manages {twice[0]}")
         managed |= extender.resources
     return tuple(sorted(result, key=lambda extender: extender.ignorable))
 
@@ -38,14 +38,14 @@ def left_to_them(written: list[JsonObject]) -> list[str]:
 
 def _extender(found: Findings, path: Path, item: JsonObject) -> ExtenderSettings:
     if item.get("prioritizeVerb") and not item.get("weight"):
-        found.mistake((*path, "weight"), "with prioritizeVerb, 1 or more is wanted")
+        found.mistake((*path, "weight"), "must be at least 1 when prioritizeVerb is set")
     tls = None
     if parse_url(item["urlPrefix"]).is_tls:
         tls = _tls(found, (*path, "tlsConfig"), item)
     else:
         for name in ("enableHTTPS", "tlsConfig"):
             if item.get(name):
-                found.note((*path, name), "has no effect, as urlPrefix begins with http://")
+                found.note((*path, name), "has no effect, because urlPrefix begins with http://")
     return ExtenderSettings(
         url=item["urlPrefix"].rstrip("/"),
         filter_verb=item.get("filterVerb", ""),
@@ -69,9 +69,9 @@ def _tls(found: Findings, path: Path, item: JsonObject) -> ssl.SSLContext | None
     if len(found.mistakes) > before:
         return None
     if ca and written.get("insecure"):
-        found.mistake((*path, "insecure"), "with an authority to check by, leave one of the two out")
+        found.mistake((*path, "insecure"), "cannot be combined with a CA; remove one of the two")
     if bool(certificate) != bool(key):
-        found.mistake(path, "a certificate and its key belong together")
+        found.mistake(path, "a client certificate and its key must be set together")
         return None
     is_unchecked = not ca and (written.get("insecure") or item.get("enableHTTPS"))
     if is_unchecked and not written.get("insecure"):
@@ -85,7 +85,7 @@ def _tls(found: Findings, path: Path, item: JsonObject) -> ssl.SSLContext | None
                 file.flush()
                 context.load_cert_chain(file.name, password=lambda: "")
     except (OSError, ValueError) as error:
-        found.mistake(path, f"certificates in PEM are wanted, and the certificate's key without a password: {error}")
+        found.mistake(path, f"expected PEM certificates and a matching key without a password: {error}")
         return None
     return context
 
@@ -103,7 +103,7 @@ def _pem(found: Findings, path: Path, written: JsonObject, part: str) -> str:
     except OSError as error:
         found.mistake((*path, f"{part}File"), f"{file}: {error.strerror}")
     except ValueError as error:
-        found.mistake((*path, f"{part}{'Data' if data else 'File'}"), "base64 is wanted" if data else str(error))
+        found.mistake((*path, f"{part}{'Data' if data else 'File'}"), "must be valid base64" if data else str(error))
     else:
         if not text.strip():
             found.mistake((*path, f"{part}File"), f"{file} is empty")

@@ -37,7 +37,7 @@ def _duration(text: str) -> None:
             return
     except ValueError:
         pass
-    raise ValueError(f"{text!r}: a duration such as 10s, 200ms or 1m30s is wanted")
+    raise ValueError(f"{text!r}: expected a duration such as 10s, 200ms or 1m30s")
 
 
 def _name(text: str) -> None:
@@ -47,24 +47,24 @@ def _name(text: str) -> None:
 
 def _group(text: str) -> None:
     if "/" in text:
-        raise ValueError(f"{text!r}: a group is what stands before the /, such as example.com")
+        raise ValueError(f"{text!r}: expected a resource group, which is the part before the /, such as example.com")
     _name(text)
 
 
 def _extended(text: str) -> None:
     if not is_extended(text):
-        raise ValueError(f"{text!r}: an extended resource is wanted, such as example.com/gpu")
+        raise ValueError(f"{text!r}: expected an extended resource, such as example.com/gpu")
 
 
 def _url(text: str) -> None:
     if "@" in parse_url(text).netloc:
-        raise ValueError("a user in the URL is not supported; tlsConfig can name a certificate to show")
+        raise ValueError("credentials in the URL are not supported; set a client certificate in tlsConfig instead")
     _path(text)
 
 
 def _path(text: str) -> None:
     if not (text.isascii() and text.isprintable()) or " " in text:
-        raise ValueError(f"{text!r}: spaces and letters beyond ASCII are written with % in a URL")
+        raise ValueError(f"{text!r}: spaces and non-ASCII characters in a URL must be percent-encoded")
 
 
 _TEXT: Final = Text()

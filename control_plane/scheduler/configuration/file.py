@@ -43,10 +43,10 @@ def parse(file: str, text: str, name: str = DEFAULT_SCHEDULER) -> Settings:
     """Parse the text of a configuration file. Raises Mistake if it is invalid."""
     read = documents(file, text)
     if len(read) != 1:
-        raise Mistake(f"{shown(file)}: one {KIND} is wanted, and it has {len(read)} documents")
+        raise Mistake(f"{shown(file)}: expected one {KIND}, but the file has {len(read)} documents")
     found = Findings(read[0])
     if isinstance(read[0].data, dict) and read[0].data.get("kind", KIND) != KIND:
-        raise Mistake(f"{read[0].where(('kind',))}: {KIND} is wanted, not {read[0].data['kind']!r}")
+        raise Mistake(f"{read[0].where(('kind',))}: expected {KIND}, not {read[0].data['kind']!r}")
     data = check(found, CONFIGURATION, read[0].data)
     found.close()
     for key in _TUNING:
@@ -67,7 +67,7 @@ def _profiles(found: Findings, data: JsonObject, name: str) -> tuple[ProfileSett
     names = [item.get("schedulerName", name if len(written) == 1 else "") for item in written]
     arguments.check_unique(found, ("profiles",), (each or at for at, each in enumerate(names)))
     if name not in (DEFAULT_SCHEDULER, *names):
-        found.mistake(("profiles",), f"none is that of --scheduler-name {name}; leave the flag out")
+        found.mistake(("profiles",), f"no profile matches --scheduler-name {name}; omit the flag")
     return tuple(_profile(found, ("profiles", at), item, names[at], data) for at, item in enumerate(written))
 
 

@@ -33,15 +33,17 @@ def read(found: Findings, path: Path, written: JsonObject) -> tuple[dict[str, tu
     result = {point: _at(point, written, common) for point in POINTS}
     for point, name in _NEEDED.items():
         if not result[point]:
-            found.mistake(path, f"no plug-in is left at {point}; enable {name}")
+            found.mistake(path, f"no plugin is enabled at {point}; enable {name}")
     for point, before in _BEFORE.items():
         needy = [name for name in result[point] if name in PLUGINS and point in PLUGINS[name].prepared.split()]
         if lacking := [name for name in needy if name not in result[before]]:
-            found.mistake(path, f"{', '.join(lacking)}: on at {point} and off at {before}, which it needs")
+            found.mistake(
+                path, f"{', '.join(lacking)}: enabled at {point} but disabled at {before}, which it requires"
+            )
     if off_at := [
         point for point in _DEVICE_POINTS if _DEVICES in result["filter"] and _DEVICES not in result[point]
     ]:
-        found.note(path, f"{_DEVICES} is on at filter, and so works at {', '.join(off_at)} too")
+        found.note(path, f"{_DEVICES} is enabled at filter, so it also runs at {', '.join(off_at)}")
     # A plugin that is explicitly enabled without a weight gets 1, not its default weight.
     weighed = {**everywhere, **_named(written, "score", "enabled")}
     return result, {name: item.get("weight") or 1 for name, item in weighed.items()}
@@ -67,9 +69,11 @@ def _check(found: Findings, path: Path, point: str, listed: JsonObject) -> None:
         if name not in PLUGINS:
             found.mistake(here, unknown(name))
         elif point != "multiPoint" and point not in PLUGINS[name].points.split():
-            found.mistake(here, f"{name} does not work at {point}, but at {PLUGINS[name].points.replace(' ', ', ')}")
+            found.mistake(
+                here, f"{name} does not support {point}; it supports {PLUGINS[name].points.replace(' ', ', ')}"
+            )
         elif name in seen:
-            found.mistake(here, f"{name} is there a second time")
+            found.mistake(here, f"duplicate entry {name}")
         elif name in _IDLE:
             found.note(here, f"{name} {NO_EFFECT}")
         seen.add(name)
@@ -80,5 +84,7 @@ def _check(found: Findings, path: Path, point: str, listed: JsonObject) -> None:
 
 
 def unknown(name: str) -> str:
-    hint = suggestion(name, list(PLUGINS)) or "; one that is compiled into a scheduler runs in that scheduler alone"
-    return f"there is no plug-in {name!r}{hint}"
+    hint = suggestion(name, list(PLUGINS)) or (
+        "; a plugin that is compiled into another scheduler runs only in that scheduler"
+    )
+    return f"unknown plugin {name!r}{hint}"

@@ -261,7 +261,7 @@ def test_hpa_scales_on_prometheus_metrics_and_ignores_invalid_rules(space: Clust
         return str(events[0]["message"])
 
     said = space.eventually(told, what="an event says that the rules are refused")
-    assert "the rules before stay in force" in said and "Everything" in said
+    assert "invalid rules, keeping the previous ones" in said and "Everything" in said
     assert value() == "35"
     space.delete("pod", "prometheus", "-n", SPACE)
     gone = space.eventually(

@@ -13,5 +13,5 @@ def test_a_taint_has_a_key_an_effect_and_perhaps_a_value() -> None:
 
 @pytest.mark.parametrize("text", ["", "gpu", "gpu=yes", "gpu:", ":NoSchedule", "=yes:NoSchedule"])
 def test_invalid_taint_is_rejected(text: str) -> None:
-    with pytest.raises(ValueError, match="is not KEY=VALUE:EFFECT"):
+    with pytest.raises(ValueError, match=r"invalid taint .*: expected KEY=VALUE:EFFECT"):
         parse_taint(text)

@@ -382,7 +382,7 @@ async def test_invalid_corefile_emits_an_event_and_keeps_the_old_config(*, api: 
             await until(is_told)
             (event,) = api.events.objects.values()
             assert (event["reason"], event["involvedObject"]["name"]) == ("InvalidCorefile", "coredns")
-            assert event["message"].startswith("Corefile:5: acl: is not supported; there are: cache, errors,")
+            assert event["message"].startswith("Corefile:5: acl: not supported; use one of: cache, errors,")
             assert await told(dns, "git.test") == ["192.0.2.7"] and dns.metrics.failed_reloads == 1
         async with serving(api, upstream=(far.address,)) as dns:
             assert await told(dns, WEB) == ["10.96.0.80"]
@@ -408,27 +408,27 @@ async def test_corefile_is_accepted_in_common_editor_formats(*, change: Any, api
 
 
 FAULTS = {
-    "": "there is no server block",
-    ".:53{\n errors\n}": "Corefile:3: this `}` closes no block; a `{` needs a space before it",
+    "": "no server block found",
+    ".:53{\n errors\n}": "Corefile:3: unexpected `}` with no open block; a `{` needs a space before it",
     ". {\n errors\n": "Corefile:1: this block is never closed",
-    '. {\n log "{name}\n}': "Corefile:2: a quotation mark is never closed",
-    ". {\n}\n.:53 {\n}": "Corefile:3: the zone . has a server block already",
+    '. {\n log "{name}\n}': "Corefile:2: missing closing quotation mark",
+    ". {\n}\n.:53 {\n}": "Corefile:3: the zone . already has a server block",
     ".:5353 {\n}": "only plain DNS on port 53",
     "tls://. {\n}": "only plain DNS on port 53",
-    "import Corefile": "imports in a circle",
-    "import more": "more is no snippet",
-    ". {\n forward . {$RESOLVER}\n}": "{$RESOLVER}: there are no environment variables",
-    ". {\n forward . dns.example\n}": "Corefile:2: forward: dns.example is none of IP, IP:PORT",
-    ". {\n forward . 192.0.2.1:99999\n}": "is none of IP",
-    ". {\n forward .\n}": "takes 2 to 16 arguments, not 1",
-    ". {\n forward . tls://192.0.2.1 {\n tls ca.pem\n }\n}": "Corefile:3: tls: files of certificates",
-    ". {\n kubernetes other.local\n}": "the cluster's domain is cluster.local, not other.local",
+    "import Corefile": "circular imports",
+    "import more": "more is neither a snippet",
+    ". {\n forward . {$RESOLVER}\n}": "{$RESOLVER}: environment variables are not supported",
+    ". {\n forward . dns.example\n}": "Corefile:2: forward: invalid upstream dns.example: expected IP, IP:PORT",
+    ". {\n forward . 192.0.2.1:99999\n}": "invalid upstream 192.0.2.1:99999: expected IP",
+    ". {\n forward .\n}": "wrong number of arguments: expected 2 to 16, got 1",
+    ". {\n forward . tls://192.0.2.1 {\n tls ca.pem\n }\n}": "Corefile:3: tls: certificate files",
+    ". {\n kubernetes other.local\n}": "the cluster domain is cluster.local, not other.local",
     ". {\n kubernetes cluster.local {\n pods verified\n }\n}": "only `insecure` and `disabled`",
-    ". {\n hosts\n hosts\n}": "may stand once in a server block, and is at Corefile:2",
-    ". {\n hosts {\n 192.0.2.300 a\n }\n}": "Corefile:3: 192.0.2.300: is no address with names",
-    ". {\n rewrite name regex (a b\n}": "(a is no regular expression",
+    ". {\n hosts\n hosts\n}": "allowed only once per server block, and already used at Corefile:2",
+    ". {\n hosts {\n 192.0.2.300 a\n }\n}": "Corefile:3: 192.0.2.300: expected an IP address and host names",
+    ". {\n rewrite name regex (a b\n}": "(a is not a valid regular expression",
     ". {\n rewrite edns0 local set 0xffee abcd\n}": "the field `edns0` is not supported",
-    ". {\n cache -1\n}": "-1 is no number from 1",
+    ". {\n cache -1\n}": "-1 is not a number from 1",
     ". {\n log . {/x/y}\n}": "{/x/y} is not supported",
     '. {\n template IN A {\n answer "{{ if .Name }}"\n }\n}': "{{ if .Name }} is not supported",
 }

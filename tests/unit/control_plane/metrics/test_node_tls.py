@@ -39,7 +39,7 @@ def test_node_certificate_must_name_its_address_or_identify_a_node(
             _, writer = await asyncio.open_connection(*server.sockets[0].getsockname(), ssl=context)
             writer.close()
         except ssl.SSLError as error:
-            assert "no node's" in str(error)
+            assert "does not belong to a node" in str(error)
             return False
         finally:
             server.close()

@@ -26,7 +26,10 @@ async def test_unreachable_prometheus_emits_an_event_and_is_retried(world: World
     runtime = MetricsServer(Config(api_servers=("api:6444",)), world.host, world.client, http, None)
     world.start(runtime.run())
     await world.settle(100)
-    why = "the metrics known before stay: http://10.0.0.9:9090/api/v1/series: connection refused"
+    why = (
+        "cannot refresh the list of metrics from Prometheus, keeping the previous list: "
+        "http://10.0.0.9:9090/api/v1/series: connection refused"
+    )
     assert set(world.events("PrometheusAway")) == {why}
 
     async def answer(_request: Request) -> Response:

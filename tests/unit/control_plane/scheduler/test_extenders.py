@@ -104,9 +104,9 @@ async def test_extender_reasons_are_reported_and_node_annotations_trigger_a_retr
     [
         ({"Error": "no licence"}, "no licence"),
         (Response(503, {}, b""), "failed filter with extender at URL http://one/filter, code 503"),
-        (Response(200, {}, b"<html>"), "its answer cannot be read"),
-        ([1], "list stands where dict is wanted"),
-        ({"Nodes": {"items": [7]}}, "its answer cannot be read"),
+        (Response(200, {}, b"<html>"), "invalid response"),
+        ([1], "expected dict, got list"),
+        ({"Nodes": {"items": [7]}}, "invalid response"),
         ({"NodeNames": ["z"]}, 'claims a filtered node "z"'),
     ],
 )

@@ -33,7 +33,9 @@ async def test_unschedulable_pod_is_logged_with_the_reason(
     api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture
 ) -> None:
     (line,) = await said(api, caplog, logging.INFO, "100")
-    assert line.startswith('does not fit pod=default/web evaluated=30 why="0/30 nodes are available: 30 Insufficient')
+    assert line.startswith(
+        'pod is unschedulable pod=default/web evaluated=30 why="0/30 nodes are available: 30 Insufficient'
+    )
 
 
 @scene(run)

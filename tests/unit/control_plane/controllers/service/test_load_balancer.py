@@ -206,7 +206,7 @@ async def test_exhausted_pool_reports_an_error_and_reuses_released_addresses(wor
         world.api.put("services", service(name))
         await world.settle(3.0)
     assert {address_of(found(world, name)) for name in "abc"} == {"10.77.200.1", "10.77.200.2", ""}
-    assert "no address is free" in world.events("SyncLoadBalancerFailed")[0]
+    assert "has no free addresses" in world.events("SyncLoadBalancerFailed")[0]
     world.api.change("services", "default/a", {"spec": {"type": "ClusterIP"}})
     await world.settle(40.0)
     assert address_of(found(world, "a")) == "" and meta.finalizers(found(world, "a")) == []
@@ -401,5 +401,5 @@ async def test_ip_family_without_a_pool_fails_unless_only_preferred(world: World
     assert [address_of(found(world, name)) for name in ("needs", "other", "prefers")] == ["", "", "10.77.200.1"]
     assert {text.rpartition(": ")[2] for text in world.events("SyncLoadBalancerFailed")} == {
         "the load balancer pool has no IPv6 addresses",
-        "address 10.77.200.2 is not of the Service's IP family, IPv6",
+        "address 10.77.200.2 does not match the Service's IP family, IPv6",
     }

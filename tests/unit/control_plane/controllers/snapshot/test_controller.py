@@ -106,7 +106,7 @@ async def test_snapshot_status_reports_missing_prerequisites_until_they_exist(cl
     assert (await error_of(cluster, "s")).endswith("cannot find default snapshot class")
     assert (await error_of(cluster, "typo")).endswith('persistentvolumeclaim "dta" not found')
     assert (await error_of(cluster, "named")).endswith('"later" not found')
-    assert (await error_of(cluster, "foreign")).endswith(f"argosy.io/local-path, the volume of {DRIVER}")
+    assert (await error_of(cluster, "foreign")).endswith(f"argosy.io/local-path, but the volume uses {DRIVER}")
     parameters = {f"{SECRET}name": "key", f"{SECRET}namespace": "${volumesnapshot.name}"}
     await cluster.create(CLASSES, snapshot_class("later", DRIVER, parameters=parameters))
     assert (await error_of(cluster, "named")).endswith('invalid tokens: ["volumesnapshot.name"]')

@@ -59,5 +59,5 @@ def test_token_and_headers_are_sent_only_to_a_verified_server(tmp_path: Path) ->
 
 
 def test_malformed_prometheus_header_flag_is_rejected(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match="--prometheus-header x: NAME=VALUE"):
+    with pytest.raises(ValueError, match="--prometheus-header x: expected NAME=VALUE"):
         access("", "", "", "", ["x"])

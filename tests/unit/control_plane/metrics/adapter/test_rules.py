@@ -18,8 +18,11 @@ from tests.unit.control_plane.metrics.adapter.test_custom_metrics import CONFIG,
             "rules[0].metricsQuery: <<range .GroupBySlice>> is not supported",
         ),
         ({"name": {"matches": "^(a)(b)$"}}, "rules[0].name.as is required"),
-        ({"seriesFilters": [{"is": "a", "isNot": "b"}]}, "rules[0].seriesFilters: each has either is or isNot"),
-        ({"name": {"matches": "("}}, "rules[0].name.matches: '(' is no regular expression"),
+        (
+            {"seriesFilters": [{"is": "a", "isNot": "b"}]},
+            "rules[0].seriesFilters: each filter must have exactly one of `is` and `isNot`",
+        ),
+        ({"name": {"matches": "("}}, "rules[0].name.matches: '(' is not a valid regular expression"),
         ({"resources": {"overrides": {"pod": {}}}}, "rules[0].resources.overrides.pod.resource is required"),
     ],
 )
@@ -40,4 +43,4 @@ def test_custom_rules_override_the_chart_default_rules() -> None:
     assert {resource for resource, _ in found} == {"namespaces", "pods", "deployments.apps"}
     assert found["pods", "requests"].rule is rules.custom[1], "the last counts"
     assert found["namespaces", "requests"].rule is rules.custom[0]
-    assert rules.unused.startswith("resourceRules have no effect")
+    assert rules.unused.startswith("resourceRules are ignored")

@@ -33,24 +33,26 @@ ZONES = "maxSkew: 1, topologyKey: zone, whenUnsatisfiable: ScheduleAnyway"
 REFUSED = {
     "profile: []": "profile: there is no such field; did you mean profiles?",
     "profiles: [{}, {schedulerName: b}]": "profiles[0]: schedulerName is missing",
-    "profiles: [{schedulerName: b}, {schedulerName: b}]": "profiles[1]: b is there a second time",
+    "profiles: [{schedulerName: b}, {schedulerName: b}]": "profiles[1]: duplicate entry b",
     "percentageOfNodesToScore: 101": "percentageOfNodesToScore: 101: 0 to 100 is wanted",
     "podMaxBackoffSeconds: 1\npodInitialBackoffSeconds: 2": "podMaxBackoffSeconds: 1 is less than",
     "leaderElection: {renewDeadline: 20s}": "leaderElection: a lease needs",
     "leaderElection: {resourceLock: endpoints}": "leaderElection.resourceLock: 'endpoints'",
     plugins(
         "score: {enabled: [{name: nodeaffinity}]}"
-    ): "enabled[0]: there is no plug-in 'nodeaffinity'; did you mean NodeAffinity?",
-    plugins("multiPoint: {enabled: [{name: Coscheduling}]}"): "enabled[0]: there is no plug-in 'Coscheduling'",
-    plugins("score: {enabled: [{name: NodePorts}]}"): "NodePorts does not work at score",
-    plugins("filter: {enabled: [{name: NodeName}, {name: NodeName}]}"): "enabled[1]: NodeName is there a second time",
-    plugins("multiPoint: {disabled: [{name: '*'}]}"): "no plug-in is left at bind; enable DefaultBinder",
-    plugins("preFilter: {disabled: [{name: NodePorts}]}"): "NodePorts: on at filter and off at preFilter",
+    ): "enabled[0]: unknown plugin 'nodeaffinity'; did you mean NodeAffinity?",
+    plugins("multiPoint: {enabled: [{name: Coscheduling}]}"): "enabled[0]: unknown plugin 'Coscheduling'",
+    plugins("score: {enabled: [{name: NodePorts}]}"): "NodePorts does not support score",
+    plugins("filter: {enabled: [{name: NodeName}, {name: NodeName}]}"): "enabled[1]: duplicate entry NodeName",
+    plugins("multiPoint: {disabled: [{name: '*'}]}"): "no plugin is enabled at bind; enable DefaultBinder",
+    plugins("preFilter: {disabled: [{name: NodePorts}]}"): "NodePorts: enabled at filter but disabled at preFilter",
     strategy("type: mostallocated"): "did you mean MostAllocated?",
     strategy(RATIO): "requestedToCapacityRatio: the type RequestedToCapacityRatio needs a shape",
     strategy(RATIO + ", requestedToCapacityRatio: {shape: [{score: 11}]}"): "shape[0].score: 11: 0 to 10",
-    strategy(RATIO + ", requestedToCapacityRatio: {shape: [{score: 1}, {score: 2}]}"): "shape: utilization must rise",
-    strategy("type: MostAllocated, requestedToCapacityRatio: {shape: []}"): "is for the type",
+    strategy(
+        RATIO + ", requestedToCapacityRatio: {shape: [{score: 1}, {score: 2}]}"
+    ): "shape: utilization must increase",
+    strategy("type: MostAllocated, requestedToCapacityRatio: {shape: []}"): "applies only to the type",
     arguments("NodeResourcesFit", "ignoredResourceGroups: [a/b]"): "ignoredResourceGroups[0]: 'a/b'",
     arguments("NodeResourcesFit", "kind: NodeAffinityArgs"): "args.kind: 'NodeAffinityArgs'",
     arguments("NodePorts", "a: 1"): "args: NodePorts takes no arguments",
@@ -60,7 +62,7 @@ REFUSED = {
     arguments("PodTopologySpread", f"defaultConstraints: [{{{ZONES}}}]"): "needs defaultingType: List",
     arguments(
         "PodTopologySpread", f"defaultConstraints: [{{{ZONES}, labelSelector: {{}}}}]"
-    ): "labelSelector: leave it out",
+    ): "labelSelector: must not be set",
     arguments("VolumeBinding", "shape: []"): "args.shape: scoring by storage capacity is not supported",
     arguments(
         "NodeAffinity",
@@ -68,14 +70,14 @@ REFUSED = {
         "{nodeSelectorTerms: [{matchExpressions: [{key: a, operator: In}]}]}}",
     ): "nodeSelectorTerms[0]: matchExpressions[0].values: Required value",
     "extenders: [{urlPrefix: 'one:80'}]": "urlPrefix: only http:// and https://",
-    extender("prioritizeVerb: p"): "extenders[0].weight: with prioritizeVerb",
+    extender("prioritizeVerb: p"): "extenders[0].weight: must be at least 1 when prioritizeVerb",
     extender("httpTimeout: 5"): "httpTimeout: text is wanted",
-    extender("managedResources: [{name: cpu}]"): "name: 'cpu': an extended resource is wanted",
+    extender("managedResources: [{name: cpu}]"): "name: 'cpu': expected an extended resource",
     extender("bindVerb: b}, {urlPrefix: 'http://two', bindVerb: b"): "extenders[1].bindVerb: only one",
     extender("tlsConfig: {caFile: /nowhere/ca.crt}"): "tlsConfig.caFile: /nowhere/ca.crt: No such file",
-    extender("tlsConfig: {caData: '!'}"): "tlsConfig.caData: base64 is wanted",
-    extender("tlsConfig: {caData: YQ==}"): "tlsConfig: certificates in PEM are wanted",
-    extender("tlsConfig: {certData: YQ==}"): "tlsConfig: a certificate and its key belong together",
+    extender("tlsConfig: {caData: '!'}"): "tlsConfig.caData: must be valid base64",
+    extender("tlsConfig: {caData: YQ==}"): "tlsConfig: expected PEM certificates",
+    extender("tlsConfig: {certData: YQ==}"): "tlsConfig: a client certificate and its key must be set together",
 }
 
 
@@ -91,7 +93,7 @@ def test_config_error_names_the_file_line_and_field(text: str) -> None:
     [
         ("", "has 0 documents"),
         ("- a", "fields are wanted"),
-        ("kind: ConfigMap\ndata: {}", "line 1, kind: KubeSchedulerConfiguration is wanted, not 'ConfigMap'"),
+        ("kind: ConfigMap\ndata: {}", "line 1, kind: expected KubeSchedulerConfiguration, not 'ConfigMap'"),
         (HEAD.replace("/v1", "/v1beta3"), "kubescheduler.config.k8s.io/v1 is wanted"),
     ],
 )
@@ -135,6 +137,6 @@ def test_ineffective_settings_produce_warnings() -> None:
     )
     assert file.parse("s.yaml", HEAD + text).notes == (
         "s.yaml line 3, clientConnection: has no effect on Argosy",
-        "s.yaml line 4, profiles[0].plugins.score.disabled[0]: there is no plug-in 'ImageLocal'; "
+        "s.yaml line 4, profiles[0].plugins.score.disabled[0]: unknown plugin 'ImageLocal'; "
         "did you mean ImageLocality?",
     )

@@ -266,7 +266,7 @@ async def test_retained_data_are_found_again_by_their_handle(cluster: Cluster, *
         ("again", snapshots.handle(kept), ""),
         ("wrong", "node-1/snapshot-0", "there is no folder"),
         ("outside", "node-1/../..", "is no folder of a snapshot"),
-        ("formless", "what", "has the form NODE/FOLDER"),
+        ("formless", "what", "must have the form NODE/DIRECTORY"),
     ):
         await cluster.create(CONTENTS, content(name, driver, handle, name, "Delete"))
         taken = await take(cluster, name, content=name)
