@@ -121,7 +121,7 @@ class Findings:
         self._seen: set[str] = set()
 
     def mistake(self, path: Path, text: str) -> None:
-        """Record a mistake. Raises Mistake once there are too many to be worth listing."""
+        """Record a validation error at `path`. Raises Mistake once there are too many errors to be worth listing."""
         if len(self.mistakes) >= MAX_MISTAKES:
             self.close()
         self._add(self.mistakes, path, text)

@@ -16,7 +16,9 @@ _BOOLEANS: Final = {"y": True, "yes": True, "on": True, "n": False, "no": False,
 
 
 def typed(kind: Type, written: Any, resolved: Any = None) -> Any:
-    """Convert `Document.as_written()` to the types of `kind`. `resolved` is the same value as kubectl reads it."""
+    """Convert the all-text data from `Document.as_written()` to the types that the schema `kind` declares.
+    `resolved` is the same data as kubectl would parse it, which shows whether a scalar was quoted.
+    """
     if isinstance(written, dict) and isinstance(kind, Record):
         return {name: _field(kind, name, value, _item(resolved, name)) for name, value in written.items()}
     if isinstance(written, dict) and isinstance(kind, Table):

@@ -50,7 +50,7 @@ class Patches:
     """Reads the patches of one file and reports problems to `found`."""
 
     def __init__(self, found: Findings, mounts: tuple[Mount, ...]) -> None:
-        """Take the `mounts` of the first control-plane node, which resolve the file paths in flags."""
+        """Create a reader. `mounts` are those of the first control-plane node, used to resolve file paths in flags."""
         self._found = found
         self._mounts = list(mounts)
         self.cluster = ClusterPatch()

@@ -61,7 +61,9 @@ def read(document: Document) -> dict[str, Any]:
 
 
 def files(document: Document, data: Mapping[str, Any], at: Path = ()) -> dict[str, Any]:
-    """Return the nodes' `files` by path and `auth` by host. Raises Mistake for what containerd cannot do."""
+    """Convert registry settings to containerd's format: `files` by path on the node, and `auth` by registry host.
+    Raises Mistake for a setting that containerd does not support.
+    """
     found = Findings(document)
     result: dict[str, str] = {}
     mirrors, configs = data.get("mirrors", {}), data.get("configs", {})

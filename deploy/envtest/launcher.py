@@ -1,5 +1,4 @@
-"""A `kube-apiserver` stand-in that hands its work to a preloaded spare process (see `spare.py`).
-
+"""A `kube-apiserver` stand-in that hands its work to a preloaded standby process (see `spare.py`).
 To start quickly, it is run by path, without site-packages or the rest of Argosy.
 """
 
@@ -28,7 +27,7 @@ def store_port(arguments: list[str]) -> int:
 
 
 def hand_over(arguments: list[str]) -> "socket.socket | None":
-    """Send the arguments to this user's spare server and return the connection, or None if there is no spare."""
+    """Send the arguments to this user's standby API server and return the connection, or None if there is none."""
     link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
         link.connect(f"\0argosy-envtest-{os.getuid()}-{store_port(arguments)}")

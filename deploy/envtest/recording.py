@@ -20,9 +20,9 @@ VARIABLE: Final = "ARGOSY_RECORDING"
 
 @contextlib.contextmanager
 def kept(environment: Mapping[str, str], clock: Clock) -> Iterator[str]:
-    """Yield the API server's `recording_part`, which is empty if the variable is unset. Raises OSError.
-
-    The file is written on exit. A killed server leaves a directory, which can be read in the same way.
+    """Record the API server during the block if `ARGOSY_RECORDING` is set. Raises OSError.
+    Yields the value for the server's `recording_part` setting, which is empty if the variable is unset. The recording
+    file is written on exit. A killed server leaves a directory, which can be read in the same way.
     """
     if not (above := environment.get(VARIABLE, "")):
         yield ""

@@ -36,12 +36,14 @@ class Order(TypedDict):
 
 
 def name(port: int) -> str:
-    """Return the spare's abstract socket address, derived from the user and etcd's client port."""
+    """Return the standby API server's abstract socket address, derived from the user and etcd's client port."""
     return f"\0argosy-envtest-{os.getuid()}-{port}"
 
 
 def start(port: int) -> int | None:
-    """Start a spare that exits with this process. Return a pipe to keep open, or None if the port has a spare."""
+    """Start a standby API server that exits with this process.
+    Returns a pipe that the caller must keep open, or None if etcd's port already has a standby.
+    """
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     reader, writer = os.pipe()
     try:
@@ -61,7 +63,7 @@ def start(port: int) -> int | None:
 
 
 def wait(listening: socket.socket, store: int) -> tuple[socket.socket, Order, list[int]] | None:
-    """Wait for a launcher and return its connection, order and output descriptors, or None if etcd exits."""
+    """Wait for a launcher and return its connection, request and output descriptors, or None if etcd exits."""
     while True:
         if store in select.select([listening.fileno(), store], [], [])[0]:
             return None

@@ -34,7 +34,7 @@ READY_S: Final = 120.0
 
 
 class Starting:
-    """A process that imports its modules and then waits for `finish`."""
+    """An API-only cluster's process that is started early: it imports its modules and then waits for `finish`."""
 
     def __init__(self, layout: Layout) -> None:
         """Start the process. Raises OSError."""

@@ -293,9 +293,8 @@ async def _create(resource: sdk.Resource, obj: JsonObject, *, corrects: bool = T
 
 
 def correct(found: JsonObject, wanted: JsonObject) -> bool:
-    """Update the ports and addresses of `found`, and return whether it changed.
-
-    A user's replacement is left alone.
+    """Copy the ports and addresses of `wanted` into the existing object `found`, and return whether it changed.
+    An object that a user has replaced with their own is left alone.
     """
     labels = meta.labels(found)
     if any(labels.get(name) != value for name, value in meta.labels(wanted).items()):

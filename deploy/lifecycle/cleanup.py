@@ -48,7 +48,9 @@ def processes(layout: Layout) -> list[int]:
 
 
 def disown(layout: Layout) -> None:
-    """Remove the configuration. Every removal begins so: if it is interrupted, it leaves leftovers, not a cluster."""
+    """Delete the cluster's configuration file.
+    Every removal does this first, so that an interrupted removal leaves only leftovers and not a broken cluster.
+    """
     atomic_file.remove(layout.config_file)
 
 

@@ -27,7 +27,9 @@ OF_CONTROL_PLANES: Final = ("argosy.etcd", "argosy.kinds", "aiohttp.web", "crypt
 
 
 class HeadStart:
-    """The command's handle on the process. Leaving the context kills it unless `go_on` was called."""
+    """A process that is started early and later becomes the supervisor.
+    Leaving the context kills the process unless `go_on` was called.
+    """
 
     def __init__(self, modules: Sequence[str] = ()) -> None:
         """Start the process, whose zygote preloads `modules`. Raises OSError."""
@@ -59,8 +61,8 @@ class HeadStart:
         return os.pread(self._errors.fileno(), MOST_ERROR_BYTES, 0).decode(errors="replace")
 
     def go_on(self, arguments: Sequence[str], output: int) -> None:
-        """Make the process the supervisor, with these arguments, our environment and `output`, unless it has
-        exited.
+        """Turn the prestarted process into the supervisor, unless it has exited.
+        It gets these arguments and this process's environment, and writes to the file descriptor `output`.
         """
         self._is_told = True
         with self._link, contextlib.suppress(BrokenPipeError):

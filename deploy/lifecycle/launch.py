@@ -203,5 +203,7 @@ def reload(config: ClusterConfig, layout: Layout) -> None:
 
 
 def status(layout: Layout, memory: bool = True) -> dict[str, Any]:
-    """Return the status of every process and node. `memory` is slower. Raises NotRunning or ControlError."""
+    """Return the status of every process and node. Raises NotRunning or ControlError.
+    With `memory`, also measure each process's memory use, which is slower.
+    """
     return control_socket.call(layout, "status", memory=memory)

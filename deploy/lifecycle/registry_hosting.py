@@ -18,7 +18,9 @@ KEY: Final = "localRegistryHosting.v1"
 
 
 def host(layout: Layout, config: ClusterConfig) -> str:
-    """Return the local registry's host, else the first configured loopback one, else empty. Raises OSError."""
+    """Return the host of the cluster's local registry, or else of the first configured loopback registry.
+    Returns an empty string if there is neither. Raises OSError.
+    """
     if config.local_registry_port:
         return f"localhost:{config.local_registry_port}"
     if not config.is_on_lan:

@@ -23,7 +23,7 @@ from argosy.deploy.spec.layout import Layout
 
 
 def renew(layout: Layout, config: ClusterConfig) -> None:
-    """Give the running nodes the registries of the configuration. Raises OSError, ConfigError."""
+    """Write the cluster's registry settings into the running nodes. Raises OSError or ConfigError."""
     pids = cluster_nodes.node_pids(layout)
     for node in config.nodes:
         if node.name in pids:

@@ -7,9 +7,8 @@ from argosy.objects import meta, storage
 
 
 async def ensure(api: Client, name: str) -> bool:
-    """Create the class and return whether it was missing. It replaces only `local-path` as default.
-
-    Raises ApiError.
+    """Create a local-path StorageClass with this name, and return whether it was missing. Raises ApiError.
+    The new class becomes the default only if `local-path` was the default.
     """
     classes = api.resource("storage.k8s.io", "v1", "storageclasses")
     found = {meta.name(item): item for item in (await classes.list()).items}

@@ -60,7 +60,7 @@ WantedBy=multi-user.target
 
 
 class SystemdError(UserError):
-    """systemd is not there or refuses; the message says why."""
+    """systemd is not running, or a systemctl command failed. The message says why."""
 
 
 def unit_name(layout: Layout) -> str:
@@ -106,8 +106,7 @@ def _quote(word: str) -> str:
 
 
 def install(layout: Layout, kubeconfig: str) -> str:
-    """Have systemd keep the cluster from now on and start it at every boot. Return the path of the unit file.
-
+    """Install a systemd unit that manages the cluster and starts it at every boot. Return the unit file's path.
     A running cluster is not interrupted. Raises SystemdError, ConfigError, OSError.
     """
     if not os.path.isdir(BOOTED):

@@ -35,9 +35,9 @@ SOURCES = (
     "keda/external_scaler.proto",
     "cel/checked.proto",
 )
-"""Base names differ: one pool holds them all."""
+"""The .proto files to compile. Their base names must differ, because one descriptor pool holds them all."""
 _IMPORT = re.compile(r"^import(?= \w+_pb2 as )", re.M)
-"""Of one that another imports."""
+"""Matches the import of one generated module by another."""
 
 
 def generate(out: Path) -> None:

@@ -13,8 +13,7 @@ KubeletConfigOption = Annotated[str, typer.Option(help="Path to a KubeletConfigu
 
 
 def read(path: str) -> tuple[str, ...]:
-    """Convert the file to kubelet flags, and print a note for each setting that has no effect.
-
+    """Convert a KubeletConfiguration file to kubelet flags, and print a note for each setting that has no effect.
     Raises ValueError with the line and field of an invalid setting.
     """
     if not path:

@@ -34,7 +34,7 @@ class _Parser(argparse.ArgumentParser):
 
 
 def hint(arguments: Sequence[str], environment: Mapping[str, str]) -> str:
-    """Return the message for a command line that starts with one of `VERBS`."""
+    """Return a message with the Argosy equivalent of a kind command line, which starts with one of `VERBS`."""
     verb, command = arguments[0], " ".join(arguments[:2])
     if command not in _FLAGS:
         return _overview(arguments)

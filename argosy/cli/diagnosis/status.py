@@ -86,8 +86,8 @@ def _add_store(report: dict[str, Any], problems: Sequence[Problem]) -> None:
 
 
 def _add_node_states(layout: Layout, config: ClusterConfig, report: dict[str, Any]) -> None:
-    """Add each node's `state` to the report: as in the API, `Crashed` if powered off, or `Unknown` without an API.
-
+    """Add each node's `state` to the report. It is `Crashed` if the node is powered off, and `Unknown` if the API is
+    down.
     On a control plane, also add the machines that joined and the number of hollow nodes in each state.
     """
     import asyncio

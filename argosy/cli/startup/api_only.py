@@ -38,7 +38,10 @@ TAKEN: Final = {
 def configured(
     layout: Layout, options: Options, existing: ClusterConfig | None, ranges: Mapping[str, Any]
 ) -> ClusterConfig:
-    """Return the configuration to start. `ranges` come from a configuration file. Raises ValueError."""
+    """Return the configuration of a new or existing API-only cluster. Raises ValueError for a bad or conflicting
+    flag.
+    `ranges` holds the pod and Service CIDRs from a configuration file.
+    """
     extra.check()
     if existing is None:
         return scheduler_file.install(options.scheduler_config, layout, _new_config(options, ranges))

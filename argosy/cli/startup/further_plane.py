@@ -46,7 +46,7 @@ class Wanted:
     """The address to advertise. If empty, the address on the route to the server is used."""
     names: tuple[str, ...]
     flags: dict[str, list[str]]
-    """`names` and `flags` are added after the cluster's own."""
+    """Extra component flags. They and the TLS SANs are appended to those that the cluster already has."""
     ignore_firewall: bool = False
 
 

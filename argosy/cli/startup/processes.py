@@ -40,9 +40,10 @@ def start(
     is_changed: bool = False,
     begun: HeadStart | None = None,
 ) -> None:
-    """Start the processes and put the built-in images on disk. Reconfigure a running cluster if `is_changed`.
-
-    `files` are the credentials of an external etcd. `begun` becomes the supervisor if one is needed.
+    """Start the cluster's processes and write the built-in images to disk. Reconfigure a running cluster if
+    `is_changed`.
+    `files` are the credentials of an external etcd. `begun` is a prestarted process that becomes the supervisor if
+    one is needed.
     """
     from argosy.deploy.lifecycle import image_loading, launch, upgrade
     from argosy.deploy.lifecycle.crash_safety import transitions

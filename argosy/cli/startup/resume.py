@@ -25,7 +25,9 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Plan:
-    """The work of a start that the saved configuration does not describe. A later start without flags inherits it."""
+    """The steps of a cluster start that the saved configuration does not describe.
+    If the start is interrupted, the next one inherits these steps, even without the same flags.
+    """
 
     files: dict[str, str] = field(default_factory=dict)
     """The paths of an external etcd's certificates."""
@@ -44,7 +46,7 @@ class Plan:
 
 
 def begin(layout: Layout, change: unfinished.Change, command: str, plan: Plan) -> Plan:
-    """Record the start, and return its plan completed with what an earlier start has left to do."""
+    """Record that a cluster start has begun, and return `plan` plus any steps that an interrupted start left undone."""
     plan = replace(plan, files={key: os.path.abspath(path) for key, path in plan.files.items() if path})
     unset = asdict(Plan())
     for record in unfinished.left(layout, unfinished.STARTS):

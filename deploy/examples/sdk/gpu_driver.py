@@ -33,7 +33,7 @@ Json = dict[str, Any]
 
 
 def ask(method: str, path: str, body: Json | None = None) -> Json:
-    """The API, as the pod's service account. A PATCH is a server-side apply."""
+    """Call the API as the pod's service account. A PATCH is a server-side apply."""
     host = os.environ["KUBERNETES_SERVICE_HOST"]
     server = f"{f'[{host}]' if ':' in host else host}:{os.environ['KUBERNETES_SERVICE_PORT']}"
     token = (ACCOUNT / "token").read_text(encoding="ascii")
@@ -46,7 +46,7 @@ def ask(method: str, path: str, body: Json | None = None) -> Json:
 
 
 def publish(node: str) -> None:
-    """One slice says how much memory each GPU has, the other which devices draw on it."""
+    """Publish two ResourceSlices: one with each GPU's memory, and one with the devices that consume it."""
     counters = [{"name": gpu, "counters": {"memory": {"value": PARTS[""]}}} for gpu in GPUS]
     devices = [
         {
@@ -71,7 +71,7 @@ def publish(node: str) -> None:
 
 
 def prepare_claim(claim: dra_pb2.Claim) -> list[dra_pb2.Device]:
-    """Describe the claim's devices to the node, by the Container Device Interface."""
+    """Write a Container Device Interface (CDI) spec for the claim's devices, and return them."""
     allocation = ask("GET", f"namespaces/{claim.namespace}/resourceclaims/{claim.name}")["status"]["allocation"]
     prepared, described = [], {}
     for result in allocation["devices"]["results"]:
@@ -123,13 +123,15 @@ async def health(_requests: AsyncIterator[bytes], _call: Call) -> AsyncIterator[
 
 
 async def describe(_body: bytes, _call: Call) -> bytes:
-    """Without an endpoint the node asks for devices on this same socket."""
+    """Return the plugin's registration info. It has no endpoint, so the kubelet uses this same socket for devices."""
     info = plugin_registration_pb2.PluginInfo(type="DRAPlugin", name=DRIVER, supported_versions=["v1.DRAPlugin"])
     return info.SerializeToString()
 
 
 async def keep_published(registered: asyncio.Event) -> None:
-    """After each registration: until then the node may delete the slices, as those of a driver that is away."""
+    """Publish the ResourceSlices after each registration, because the kubelet may delete those of an unregistered
+    driver.
+    """
     while True:
         await registered.wait()
         registered.clear()

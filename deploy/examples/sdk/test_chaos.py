@@ -1,4 +1,4 @@
-"""An application heals itself while the cluster is ill; run it with pytest."""
+"""Tests that an application recovers while faults are injected into the cluster. Run it with pytest."""
 
 
 def test_pods_are_replaced_while_a_store_member_is_dead_and_a_link_slow(cluster):

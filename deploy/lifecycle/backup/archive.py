@@ -29,7 +29,7 @@ STORE: Final = "store.db"
 
 
 class About(msgspec.Struct):
-    """The content of a backup's first member."""
+    """The metadata in the first tar member of a backup: its format, Argosy release and cluster."""
 
     format: int
     release: str

@@ -29,7 +29,8 @@ TYPES: Final = {
     stat.S_IFCHR: tarfile.CHRTYPE,
     stat.S_IFBLK: tarfile.BLKTYPE,
 }
-"""tar has no type for sockets, which are of no use without the process that listens on them."""
+"""Maps file types to tar member types. Sockets have none, and are useless without the process that listens on them.
+"""
 
 
 def describe(name: str, status: os.stat_result, attributes: Mapping[str, bytes]) -> tarfile.TarInfo:

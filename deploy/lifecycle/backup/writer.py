@@ -15,7 +15,7 @@ from argosy.files import open_files
 
 CHUNK_BYTES: Final = 1 << 20
 MAX_DEPTH: Final = 500
-"""Each level takes a file descriptor and a stack frame."""
+"""The deepest directory nesting that is backed up. Each level takes a file descriptor and a stack frame."""
 
 
 class Writer:

@@ -41,7 +41,9 @@ def start_supervisor(layout: Layout, begun: HeadStart | None = None) -> None:
 
 @contextlib.contextmanager
 def starting(layout: Layout, pid: int) -> Iterator[None]:
-    """Record the process that the block tells to serve the cluster, as it goes on if this command is killed."""
+    """Record the PID of the process that starts serving the cluster during the block.
+    The process keeps starting if this command is killed, so the next command must be able to wait for it.
+    """
     write_private(layout.starting_file, json.dumps([pid, children.start_ticks(pid)]))
     yield
     with contextlib.suppress(FileNotFoundError):

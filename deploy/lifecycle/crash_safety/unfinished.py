@@ -39,7 +39,7 @@ class UnfinishedError(UserError):
 
 @dataclass(frozen=True)
 class Record:
-    """One change that has begun."""
+    """The on-disk record of a command that has begun to change a cluster and has not finished."""
 
     command: str
     """The command without arguments, such as `node add`."""
@@ -51,14 +51,16 @@ class Record:
     ticks: int = 0
     """The process that makes the change, and its start time."""
     failed: bool = False
-    """The command reported an error. Its next run resumes, but others are allowed, as they may fix the cause."""
+    """Whether the command ended with an error. Its next run resumes; other commands may run, as they may fix the
+    cause.
+    """
 
     def __str__(self) -> str:
         return f"argosy {self.command} {self.subject}".rstrip()
 
 
 class Change:
-    """The records of one run of a command. They are removed when its block ends normally."""
+    """A context manager that records the changes one command begins, and deletes the records if its block succeeds."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
@@ -102,7 +104,7 @@ def left(layout: Layout, commands: Collection[str] = ANY) -> list[Record]:
 
 
 def find(layout: Layout, command: str, subject: str = "") -> Record | None:
-    """Return what an earlier run of a command has left unfinished: of this subject if one is given, else of any."""
+    """Return the record of an unfinished run of `command`, or None. If `subject` is given, it must match too."""
     return next((record for record in left(layout, (command,)) if subject in ("", record.subject)), None)
 
 

@@ -32,7 +32,7 @@ WARN_S: Final = 30 * 86400.0
 WARN_AT: Final = 11 / 12
 """The fraction of its lifetime after which a warning is due, for certificates valid for under a year."""
 Keep = Callable[..., None]
-"""`_keep` with the host and certificate lifetime already bound."""
+"""A function that issues or renews the certificate at a path: `_keep` with the host and lifetime already bound."""
 
 _MASTERS: Final = ("system:masters",)
 _CLIENTS: dict[str, tuple[str, tuple[str, ...]]] = {

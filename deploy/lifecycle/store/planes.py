@@ -117,9 +117,9 @@ def announce(layout: Layout, config: ClusterConfig) -> None:
 
 
 def settle(layout: Layout, config: ClusterConfig) -> None:
-    """Promote this machine's running etcd member, or move a founder's peer URL to the machine's address.
-
-    Every control-plane start calls this, which resumes an interrupted change. Raises StoreError.
+    """Finish setting up this machine's etcd member. Raises StoreError.
+    A joining member is promoted to voter. The cluster's first member moves its peer URL from loopback to the
+    machine's address. Every control-plane start calls this, which resumes an interrupted change.
     """
     (member,), own = config.members_of_store, _own(layout, config)
 

@@ -56,7 +56,7 @@ def check(config: ClusterConfig) -> None:
 
 
 def next_number(config: ClusterConfig) -> int:
-    """Return the number of the member that `add` adds or goes on adding. Raises ConfigError."""
+    """Return the number of the etcd member to add next, or of one whose addition is unfinished. Raises ConfigError."""
     members = config.members_of_store
     coming = [item.number for item in members if _is_coming(item)]
     free = sorted(set(range(1, MOST + 1)) - {item.number for item in members})
@@ -66,7 +66,9 @@ def next_number(config: ClusterConfig) -> int:
 
 
 def finish(layout: Layout, command: str, name: str) -> None:
-    """Carry out `store add`, `store remove` or `store replace` from wherever it stands. Raises as these do."""
+    """Run `store add`, `store remove` or `store replace` for a member, resuming it if it was interrupted.
+    Raises ConfigError, StoreError or ControlError.
+    """
     control_socket.call(layout, "reload", timeout_s=time_limits.step_s(control_socket.CALL_TIMEOUT_S))
     members = launch.current(layout).members_of_store
     member = next((item for item in members if store_name(item.number) == name), None)
@@ -96,7 +98,7 @@ def check_removable(config: ClusterConfig, name: str) -> StoreConfig:
 
 
 def add(layout: Layout, number: int = 0) -> str:
-    """Add a member, or go on with one that was begun. Raises ConfigError, StoreError, ControlError."""
+    """Add an etcd member, or finish adding one, and return its name. Raises ConfigError, StoreError or ControlError."""
     former = config = launch.current(layout)
     check(config)
     members = config.members_of_store
@@ -174,7 +176,7 @@ def resize(layout: Layout, count: int, say: Callable[[str], contextlib.AbstractC
 
 
 def tolerance(members: int) -> str:
-    """Describe how many of this number of members may fail."""
+    """Describe an etcd cluster of this size, and how many of its members may fail."""
     even = "; an odd number of members bears as much with one less" if members % 2 == 0 else ""
     return f"{members}, of which {(members - 1) // 2 or 'none'} may fail{even}"
 

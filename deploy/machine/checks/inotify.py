@@ -10,7 +10,7 @@ from argosy.deploy.machine.checks.result import Plan, Result, Status
 
 SETTINGS: Final = "/proc/sys/fs/inotify"
 LEAST: Final = {"max_user_instances": 512, "max_user_watches": 65_536}
-"""When they run out, programs in pods fail with "too many open files"."""
+"""The lowest recommended inotify limits. When they run out, programs in pods fail with "too many open files"."""
 
 
 def check(_plan: Plan) -> Iterator[Result]:
