@@ -126,7 +126,7 @@ class ControlPlane:
             try:
                 await part(self._flags[kind], self._host, self._network)
             except Exception:
-                log.exception("a part failed, and starts again", part=kind)
+                log.exception("component failed and will be restarted", part=kind)
             await asyncio.sleep(RESTART_S)
 
 

@@ -79,7 +79,11 @@ class Group(GroupedCommands):
             print("\nInterrupted.", file=sys.stderr)
             if ctx.invoked_subcommand in _STARTING:
                 up, down = (f"`{own_name()} {command}{_which(sys.argv)}`" for command in ("up", "down"))
-                print(f"What was started runs on: {up} goes on with it, {down} removes it.", file=sys.stderr)
+                print(
+                    f"The parts that already started are still running. Run {up} to continue, or {down} to "
+                    "delete them.",
+                    file=sys.stderr,
+                )
             raise typer.Exit(INTERRUPTED) from None
 
 

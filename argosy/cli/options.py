@@ -30,7 +30,7 @@ def _use_kubeconfig(file: str) -> str:
     Raises ValueError if it lists several files.
     """
     if os.pathsep in file:
-        raise ValueError(f"--kubeconfig {file}: one file is wanted; the variable KUBECONFIG may name several")
+        raise ValueError(f"--kubeconfig {file}: expected one file; only the KUBECONFIG variable can list several")
     if file:
         os.environ[KUBECONFIG_VARIABLE] = os.path.abspath(os.path.expanduser(file))
     return file
@@ -109,8 +109,8 @@ def own_name() -> str:
 def no_logs(name: str) -> str:
     """Return the error message for a cluster that has no logs because it does not exist."""
     if os.geteuid() == 0:
-        return f"there is no cluster {name!r} and no log of one"
-    return f"you have no cluster {name!r} and no log of one; for root's, run it with sudo"
+        return f"there is no cluster {name!r} and no logs of one"
+    return f"you have no cluster {name!r} and no logs of one; if root created it, run it with sudo"
 
 
 def version_line() -> str:
@@ -125,7 +125,7 @@ def version_line() -> str:
 def check_output(output: str) -> bool:
     """Return whether `--output` selects JSON. Raises ValueError unless it is text or json."""
     if output not in ("text", "json"):
-        raise ValueError(f"--output {output}: text and json are supported")
+        raise ValueError(f"--output {output}: must be text or json")
     return output == "json"
 
 
@@ -136,4 +136,4 @@ def seconds(text: str, flag: str) -> float:
     try:
         return durations.parse_go(text)
     except ValueError:
-        raise ValueError(f"{flag} {text}: a duration such as 10s, 200ms or 1m30s") from None
+        raise ValueError(f"{flag} {text}: expected a duration such as 10s, 200ms or 1m30s") from None

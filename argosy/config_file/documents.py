@@ -98,7 +98,7 @@ def read_text(file: str) -> str:
 def decoded(file: str, data: bytes) -> str:
     """Decode a file's contents. Raises Mistake if they exceed `MAX_BYTES` or are not valid text."""
     if len(data) > MAX_BYTES:
-        raise Mistake(f"{shown(file)}: more than {MAX_BYTES >> 20} MiB")
+        raise Mistake(f"{shown(file)}: larger than {MAX_BYTES >> 20} MiB")
     try:
         return yaml_io.decode(data)
     except yaml_io.YamlError as error:
@@ -116,7 +116,7 @@ def documents(file: str, text: str) -> list[Document]:
             for duplicate in parsed.duplicates:
                 if duplicate.is_same_spelling:
                     where = f"{shown(file)} line {duplicate.line}, {dotted(duplicate.path)}"
-                    raise Mistake(f"{where}: is there a second time, after line {duplicate.first_line}")
+                    raise Mistake(f"{where}: duplicate key, first set on line {duplicate.first_line}")
             if parsed.data is not None:
                 found.append(Document(file, parsed.data, parsed.position, (text, index)))
     except yaml_io.YamlError as error:

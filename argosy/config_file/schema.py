@@ -77,7 +77,7 @@ class Table:
     check: Callable[[str], object] | None = None
 
     def name(self) -> str:
-        return "names" if isinstance(self.of, Record) else f"names with {self.of.name()}"
+        return "names" if isinstance(self.of, Record) else f"map of {self.of.name()}"
 
 
 @dataclass(frozen=True)
@@ -146,11 +146,11 @@ class Findings:
         With `skip`, unsupported settings become notes instead.
         """
         if skip:
-            self.notes += [f"{line}; left out" for line in self.lacking]
+            self.notes += [f"{line}; ignored" for line in self.lacking]
         found = self.mistakes + ([] if skip else self.lacking)
         if not found:
             return
-        hint = "; --skip-unsupported starts without it" if not self.mistakes else ""
+        hint = "; pass --skip-unsupported to start without it" if not self.mistakes else ""
         if len(found) == 1:
             raise Mistake(found[0] + hint)
         raise Mistake(f"{shown(self.document.file)} cannot be used as it is{hint}:\n  " + "\n  ".join(found))
@@ -171,14 +171,14 @@ def _checked(found: Findings, kind: Type, value: Any, path: Path) -> Any:
         return _record(found, kind, value, path)
     if isinstance(kind, Many):
         if not isinstance(value, list):
-            raise ValueError(f"a list is wanted, not {_what(value)}")
+            raise ValueError(f"expected a list, got {_what(value)}")
         items = (check(found, kind.of, item, (*path, at)) for at, item in enumerate(value))
         return [item for item in items if item is not None]
     if isinstance(kind, Table):
         return _table(found, kind, value, path)
     if isinstance(kind, Boolean):
         if not isinstance(value, bool):
-            raise ValueError(f"true or false is wanted, not {_what(value)}")
+            raise ValueError(f"expected true or false, got {_what(value)}")
         return value
     if isinstance(kind, Anything):
         return value
@@ -187,12 +187,12 @@ def _checked(found: Findings, kind: Type, value: Any, path: Path) -> Any:
 
 def _record(found: Findings, kind: Record, value: Any, path: Path) -> dict[str, Any]:
     if not isinstance(value, dict):
-        raise ValueError(f"fields are wanted ({', '.join(names(kind))}), not {_what(value)}")
+        raise ValueError(f"expected a mapping with the fields {', '.join(names(kind))}, got {_what(value)}")
     result: dict[str, Any] = {}
     for key, item in value.items():
         known, here = kind.get(str(key)), (*path, str(key))
         if known is None:
-            found.mistake(here, f"there is no such field{suggestion(str(key), names(kind))}")
+            found.mistake(here, f"unknown field{suggestion(str(key), names(kind))}")
         elif item is not None:
             before = len(found.mistakes)
             checked = check(found, known.type, item, here)
@@ -210,7 +210,7 @@ def _record(found: Findings, kind: Record, value: Any, path: Path) -> dict[str, 
 
 def _table(found: Findings, kind: Table, value: Any, path: Path) -> dict[str, Any]:
     if not isinstance(value, dict):
-        raise ValueError(f"names with values are wanted, not {_what(value)}")
+        raise ValueError(f"expected a mapping, got {_what(value)}")
     result = {}
     for key, item in value.items():
         here = (*path, str(key))
@@ -229,9 +229,9 @@ def _table(found: Findings, kind: Table, value: Any, path: Path) -> dict[str, An
 def _number(kind: Number, value: Any) -> int | float:
     is_number = isinstance(value, int | float) and not isinstance(value, bool) and value == value
     if not is_number or (kind.whole and abs(value) != float("inf") and value != int(value)):
-        raise ValueError(f"a number is wanted ({kind.name()}), not {_what(value)}")
+        raise ValueError(f"expected a number ({kind.name()}), got {_what(value)}")
     if not kind.least <= value <= kind.most or (kind.choices and value not in kind.choices):
-        raise ValueError(f"{value}: {kind.name()} is wanted")
+        raise ValueError(f"{value}: must be {kind.name()}")
     return int(value) if kind.whole else float(value)
 
 
@@ -240,11 +240,11 @@ def _text(kind: Text, value: Any, document: Document, path: Path) -> str:
         spelling = document.spelling(path, value) if isinstance(value, bool | int | float) else ""
         if not _FORMERLY_TEXT.fullmatch(spelling):
             hint = f'; write it in quotes: "{spelling}"' if spelling else ""
-            raise ValueError(f"text is wanted, not {_what(value)}{hint}")
+            raise ValueError(f"expected a string, got {_what(value)}{hint}")
         value = spelling
     assert isinstance(value, str)
     if kind.choices and value not in kind.choices:
-        raise ValueError(f"{value!r}: {kind.name()} is wanted{suggestion(value, kind.choices)}")
+        raise ValueError(f"{value!r}: must be {kind.name()}{suggestion(value, kind.choices)}")
     if kind.check is not None:
         kind.check(value)
     return value
@@ -267,7 +267,7 @@ def _written(value: object) -> str:
 
 def _what(value: Any) -> str:
     if isinstance(value, dict):
-        return "fields"
+        return "a mapping"
     if isinstance(value, list):
         return "a list"
     return "nothing" if value is None else repr(_written(value)) if isinstance(value, bool) else repr(value)

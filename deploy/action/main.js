@@ -1,4 +1,4 @@
-// Only an action in JavaScript has a step at the end of the job. The work is in steps.py.
+// Only JavaScript actions can have a post step. The work is done in steps.py.
 const { spawnSync } = require("node:child_process");
 
 const done = spawnSync("python3", ["-I", `${__dirname}/steps.py`, "main"], { stdio: "inherit" });

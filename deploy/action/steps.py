@@ -47,14 +47,14 @@ def is_on(name: str) -> bool:
     """Return a boolean input. Raises Failure unless it is true, false or empty."""
     value = given(name).lower()
     if value not in ("true", "false", ""):
-        raise Failure(f"{name}: true or false is wanted, not {given(name)!r}")
+        raise Failure(f"{name}: expected true or false, got {given(name)!r}")
     return value == "true"
 
 
 def tell(variable: str, line: str) -> None:
     """Append a line to one of the runner's files. Raises Failure on a newline, which would add a second setting."""
     if "\n" in line or "\r" in line:
-        raise Failure(f"{line!r}: one line is wanted")
+        raise Failure(f"{line!r}: must be a single line")
     with open(os.environ[variable], "a", encoding="utf-8") as file:
         file.write(f"{line}\n")
 
@@ -70,7 +70,7 @@ def up_flags() -> list[str]:
     """Convert the inputs to flags of `argosy up`. Raises Failure naming any unsupported inputs."""
     refused = [f"{name}: {why}" for name, why in REFUSED.items() if given(name)]
     if refused:
-        raise Failure("\n".join(["Leave out these inputs of helm/kind-action:", *refused]))
+        raise Failure("\n".join(["Remove these helm/kind-action inputs, which Argosy does not support:", *refused]))
     valued = {"config": "--config", "node_image": "--image", "wait": "--wait"}
     flags = [f"{flag}={given(name)}" for name, flag in valued.items() if given(name)]
     if not given("config"):
@@ -91,7 +91,7 @@ def home() -> Path:
     """Return the install directory of the requested version. The runner empties it after each job."""
     version = given("version")
     if not re.fullmatch(r"(\w[\w./+-]*)?", version, re.ASCII):
-        raise Failure(f"version: a tag, branch or commit of Argosy is wanted, not {version!r}")
+        raise Failure(f"version: expected a tag, branch or commit of Argosy, got {version!r}")
     return Path(os.environ["RUNNER_TEMP"], f"argosy@{version.replace('/', '%')}" if version else "argosy")
 
 
@@ -101,7 +101,9 @@ def requirement() -> str:
     if not version:
         return f"argosy[cluster] @ {SOURCE.as_uri()}"
     if not repository:
-        raise Failure("version: an action that is used by its path installs the Argosy that is there")
+        raise Failure(
+            "version: cannot be set when the action is used by its path, because it installs the Argosy at that path"
+        )
     return f"argosy[cluster] @ git+{os.environ['GITHUB_SERVER_URL']}/{repository}@{version}"
 
 
@@ -114,7 +116,7 @@ def python() -> str:
                 return name
         except FileNotFoundError:
             continue
-    raise Failure("Python 3.11 to 3.14 with venv is needed: take ubuntu-24.04, or actions/setup-python before this")
+    raise Failure("Python 3.11 to 3.14 with venv is needed: use ubuntu-24.04, or run actions/setup-python first")
 
 
 def install() -> Path:
@@ -122,8 +124,8 @@ def install() -> Path:
     environment, wrapper = home() / "environment", home() / "bin" / "argosy"
     if not (environment / "bin" / "argosy").exists():
         wanted = requirement()
-        run(python(), "-m", "venv", environment, problem=f"no virtual environment can be made in {environment}")
-        hint = "; `version` is one of Argosy, not of kind" if given("version") else ""
+        run(python(), "-m", "venv", environment, problem=f"cannot create a virtual environment in {environment}")
+        hint = "; `version` must be a version of Argosy, not of kind" if given("version") else ""
         pip = (environment / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check")
         run(*pip, wanted, problem=f"{wanted} cannot be installed{hint}")
     wrapper.parent.mkdir(exist_ok=True)
@@ -144,7 +146,7 @@ def main() -> None:
         return
     there = subprocess.run([argosy, "clusters", "-o", "name"], capture_output=True, text=True, check=False)
     if name in there.stdout.splitlines():
-        raise Failure(f"there is a cluster {name!r} already, which this job would remove: give another cluster_name")
+        raise Failure(f"cluster {name!r} already exists, and this job would remove it: choose another cluster_name")
     tell("GITHUB_STATE", "started=true")
     run(argosy, "up", *cluster_flags(), *flags, problem="the cluster did not start")
     tell("GITHUB_OUTPUT", f"context={name if name == 'argosy' else f'argosy-{name}'}")

@@ -134,7 +134,7 @@ def read(document: Document, name: str = "", *, skip: bool = False) -> FileSetti
     nodes, settings = _nodes(found, data), kubelet.of_fields(found, ("kubelet",), data.get("kubelet", {}))
     for at, group in enumerate(data.get("nodeGroups", ())):
         if group["min"] > group["max"]:
-            found.mistake(("nodeGroups", at), "min is above max")
+            found.mistake(("nodeGroups", at), "min must not exceed max")
     registries = dict(data.get("registries") or {})
     from argosy.deploy.config import containerd_patches
 
@@ -197,9 +197,9 @@ def _nodes(found: Findings, data: dict[str, Any]) -> tuple[NodeSettings, ...] | 
     result: list[NodeSettings] = []
     for at, item in enumerate(data["nodes"]):
         if "name" in item and item.get("count", 1) > 1:
-            found.mistake(("nodes", at), "a name is for one node only: leave out name or count")
+            found.mistake(("nodes", at), "a named node cannot have a count above 1: remove name or count")
         if any(item.get("name") == other.name for other in result if other.name):
-            found.mistake(("nodes", at, "name"), f"there is another node {item['name']!r}")
+            found.mistake(("nodes", at, "name"), f"duplicate node name {item['name']!r}")
         node = NodeSettings(
             item.get("name", ""),
             item.get("cpus", 0.0),

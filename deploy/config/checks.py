@@ -23,7 +23,7 @@ def label(text: str) -> str:
     """Validate a node label of the form `KEY=VALUE`."""
     key, equals, value = text.partition("=")
     if not equals:
-        raise ValueError(f"label {text!r}: KEY=VALUE")
+        raise ValueError(f"label {text!r}: expected KEY=VALUE")
     _check(f"label {text!r}", object_names.check_qualified_name(key) + object_names.check_label_value(value))
     return text
 
@@ -42,7 +42,7 @@ def own_label(text: str) -> str:
     """Validate a label that a node sets on itself when it registers."""
     label(text)
     if not is_self_given(text):
-        raise ValueError(f"label {text!r}: a node may not give itself labels of {text.split('/')[0]}")
+        raise ValueError(f"label {text!r}: a node may not set its own labels with the prefix {text.split('/')[0]}")
     return text
 
 
@@ -56,7 +56,7 @@ def taint(text: str) -> str:
     pair, colon, effect = text.rpartition(":")
     key, _, value = pair.partition("=")
     if not colon or effect not in EFFECTS:
-        raise ValueError(f"taint {text!r}: KEY=VALUE:EFFECT with one of {', '.join(EFFECTS)}")
+        raise ValueError(f"taint {text!r}: expected KEY=VALUE:EFFECT, where EFFECT is one of {', '.join(EFFECTS)}")
     _check(f"taint {text!r}", object_names.check_qualified_name(key) + object_names.check_label_value(value))
     return text
 
@@ -66,9 +66,9 @@ def size(text: str) -> int:
     try:
         found = quantity.value(text)
     except ValueError:
-        raise ValueError(f"{text!r}: a size such as 512Mi or 4Gi is wanted") from None
+        raise ValueError(f"{text!r}: expected a size such as 512Mi or 4Gi") from None
     if found <= 0:
-        raise ValueError(f"{text!r}: a size above 0 is wanted")
+        raise ValueError(f"{text!r}: the size must be greater than 0")
     return found
 
 
@@ -76,9 +76,9 @@ def seconds(text: str) -> float:
     try:
         found = durations.parse_go(text)
     except ValueError:
-        raise ValueError(f"{text!r}: a duration such as 10s, 200ms or 1m30s is wanted") from None
+        raise ValueError(f"{text!r}: expected a duration such as 10s, 200ms or 1m30s") from None
     if found < 0:
-        raise ValueError(f"{text!r}: a duration is not below 0")
+        raise ValueError(f"{text!r}: the duration must not be negative")
     return found
 
 
@@ -87,7 +87,7 @@ def address(text: str) -> str:
     try:
         ipaddress.ip_address(text)
     except ValueError:
-        raise ValueError(f"{text!r}: an IP address is wanted") from None
+        raise ValueError(f"{text!r}: expected an IP address") from None
     return text
 
 
@@ -96,13 +96,13 @@ def subnets(text: str) -> tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, .
     try:
         found = tuple(ipaddress.ip_network(part.strip(), strict=False) for part in text.split(","))
     except ValueError:
-        raise ValueError(f"{text!r}: a range such as 10.244.0.0/16 or fd00:10:244::/56 is wanted") from None
+        raise ValueError(f"{text!r}: expected a CIDR such as 10.244.0.0/16 or fd00:10:244::/56") from None
     if len({item.version for item in found}) < len(found):
-        raise ValueError(f"{text!r}: one range for each IP family is wanted")
+        raise ValueError(f"{text!r}: expected at most one CIDR per IP family")
     for item in found:
         first = item.network_address
         if item.version == 6 and (first.is_link_local or first.is_multicast or first.is_reserved):
-            raise ValueError(f"{text!r}: {item} is not routed; unique local addresses begin with fd")
+            raise ValueError(f"{text!r}: {item} is not routable; unique local addresses begin with fd")
     return found
 
 

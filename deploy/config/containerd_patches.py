@@ -34,10 +34,10 @@ def _read(found: Findings, path: Path, text: str, registries: dict[str, Any]) ->
     try:
         patch = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        found.mistake(path, f"no TOML: {error}")
+        found.mistake(path, f"invalid TOML: {error}")
         return ""
     if patch.pop("version", VERSION) != VERSION:
-        found.note(path, f"is for another version of containerd's configuration than {VERSION}, and left out")
+        found.note(path, f"ignored, because it is not for version {VERSION} of containerd's configuration")
         return ""
     try:
         cri = _table(patch, "plugins", _CRI)
@@ -54,7 +54,7 @@ def _read(found: Findings, path: Path, text: str, registries: dict[str, Any]) ->
     if folder != CERTS:
         found.lack(path, f"registry.config_path {folder}: on Argosy's nodes it is {CERTS}")
     for key in registry.keys() - {"config_path", "mirrors", "configs"}:
-        found.lack(path, f"registry.{key}: Argosy takes config_path, mirrors and configs")
+        found.lack(path, f"registry.{key}: Argosy supports only config_path, mirrors and configs")
     given = check(found, REGISTRIES, {"mirrors": mirrors, "configs": configs}, path) or {}
     for key, hosts in given.items():
         if hosts:
@@ -68,7 +68,7 @@ def _table(tree: dict[str, Any], *keys: str) -> dict[str, Any]:
     for key in keys:
         inner = tree.get(key, {})
         if not isinstance(inner, dict):
-            raise ValueError(f"{key}: a table is wanted, not {inner!r}")
+            raise ValueError(f"{key}: expected a table, got {inner!r}")
         tree = inner
     return tree
 

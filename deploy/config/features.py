@@ -52,8 +52,8 @@ def gate(name: str, is_on: bool) -> str:
     if name in WHOLE:
         return ""
     if name in GATES:
-        return "" if is_on else f"{name} is part of Argosy and cannot be switched off"
-    return f"there is no feature {name} in Argosy" if is_on else ""
+        return "" if is_on else f"{name} is always enabled in Argosy and cannot be disabled"
+    return f"Argosy does not implement the feature {name}" if is_on else ""
 
 
 def listed(flag: str, value: str) -> str:
@@ -68,7 +68,7 @@ def listed(flag: str, value: str) -> str:
 
 def plugin(name: str) -> str:
     """Return why an admission plugin cannot be enabled, or an empty string if it can."""
-    return "" if name in PLUGINS | ON_REQUEST else f"there is no admission plug-in {name} in Argosy"
+    return "" if name in PLUGINS | ON_REQUEST else f"Argosy does not implement the admission plugin {name}"
 
 
 def api(name: str, value: str) -> str:
@@ -80,7 +80,7 @@ def api(name: str, value: str) -> str:
     served = name in served_apis() if version else any(item.split("/")[0] == group for item in served_apis())
     if is_on and not served:
         return f"{name} is not served by Argosy"
-    return "" if is_on or not served else f"{name} is served by Argosy and cannot be switched off"
+    return "" if is_on or not served else f"{name} is served by Argosy and cannot be disabled"
 
 
 def served_apis() -> frozenset[str]:

@@ -29,8 +29,8 @@ def settings_of(document: Document, name: str = "", *, skip: bool = False) -> Fi
         known = " or ".join(FORMATS)
         raise Mistake(
             f"{document.where(('apiVersion',) if version else ())}: "
-            + (f"{version!r}: " if version else "no configuration of a cluster: apiVersion is missing; ")
-            + f"{known} is wanted{suggestion(str(version), list(FORMATS))}"
+            + (f"{version!r}: " if version else "not a cluster configuration: apiVersion is missing; ")
+            + f"expected {known}{suggestion(str(version), list(FORMATS))}"
         )
     wanted = FORMATS[version](document, name, skip=skip)
     if wanted.registries is None:
@@ -42,7 +42,7 @@ def single(file: str) -> Document:
     """Return a file's only YAML document. Raises OSError, or Mistake unless there is exactly one."""
     found = documents(file, read_text(file))
     if not found:
-        raise Mistake(f"{shown(file)}: is empty")
+        raise Mistake(f"{shown(file)}: the file is empty")
     if len(found) > 1:
-        raise Mistake(f"{found[1].where(())}: one document is wanted, and this is a second one")
+        raise Mistake(f"{found[1].where(())}: expected one document, but a second one starts here")
     return found[0]

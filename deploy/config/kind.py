@@ -29,7 +29,7 @@ STORAGE_CLASS: Final = "standard"
 
 _PORT: Final = Number(-1, 65535)
 """A port number. kind accepts 0 and -1 to mean a random port."""
-_JSON_PATCH: Final = "JSON patches are not taken; kubeadmConfigPatches and containerdConfigPatches are"
+_JSON_PATCH: Final = "JSON patches are not supported; use kubeadmConfigPatches or containerdConfigPatches"
 
 
 def _only(reason: str, *fine: Any) -> Any:
@@ -49,7 +49,7 @@ MOUNT: Final = Record(
             "Mount propagation.",
             "None",
             refuse=_only(
-                "mounts below it reach neither the node nor this machine later on; None is supported", "None"
+                "only None is supported: later mounts below it propagate neither to the node nor to the host", "None"
             ),
         ),
     )
@@ -64,7 +64,7 @@ PORT_MAPPING: Final = Record(
             Text(("TCP", "UDP", "SCTP")),
             "Case-insensitive.",
             "TCP",
-            refuse=lambda value: "SCTP is not carried into nodes" if value == "SCTP" else "",
+            refuse=lambda value: "SCTP ports cannot be forwarded to nodes" if value == "SCTP" else "",
         ),
     )
 )
@@ -162,7 +162,7 @@ class _Reader:
     def wanted(self) -> FileSettings:
         found, data = self._found, self._data
         if CONTROL_PLANE not in self._roles:
-            found.mistake(("nodes",), "one node at least has the role control-plane")
+            found.mistake(("nodes",), "at least one node must have the role control-plane")
             return FileSettings()
         first = self._roles.index(CONTROL_PLANE)
         patches = Patches(found, self._mounts(self._nodes[first]))
@@ -277,9 +277,7 @@ class _Reader:
                     continue
                 port, host_port = item["containerPort"], item["hostPort"]
                 if port < 1 or host_port < 1:
-                    self._found.lack(
-                        path, "a port that is left to chance is not to be had: name hostPort and containerPort"
-                    )
+                    self._found.lack(path, "random ports are not supported: set hostPort and containerPort")
                     continue
                 result.append(f"{url_host(address)}:{host_port}:{port}/{item.get('protocol', 'TCP')}@{names[number]}")
         return result

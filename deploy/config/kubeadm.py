@@ -50,7 +50,7 @@ class Patches:
     """Reads the patches of one file and reports problems to `found`."""
 
     def __init__(self, found: Findings, mounts: tuple[Mount, ...]) -> None:
-        """Create a reader. `mounts` are those of the first control-plane node, used to resolve file paths in flags."""
+        """Create a reader. `mounts` are those of the first control-plane node, to resolve file paths in flags."""
         self._found = found
         self._mounts = list(mounts)
         self.cluster = ClusterPatch()
@@ -78,11 +78,11 @@ class Patches:
         for document in found:
             body = document.data
             if not isinstance(body, dict) or not isinstance(body.get("kind"), str):
-                self._found.mistake(path, "a patch has the field kind, such as ClusterConfiguration")
+                self._found.mistake(path, "a patch needs a kind field, such as ClusterConfiguration")
                 continue
             known = ("ClusterConfiguration", "InitConfiguration", "JoinConfiguration", "KubeletConfiguration")
             if body["kind"] not in (*known, "KubeProxyConfiguration"):
-                self._found.mistake(path, f"kubeadm has no {body['kind']}")
+                self._found.mistake(path, f"unknown kubeadm kind {body['kind']}")
                 continue
             yield body["kind"], {key: value for key, value in body.items() if key not in ("kind", "apiVersion")}
 
@@ -102,7 +102,7 @@ class Patches:
             elif key == "etcd" and isinstance(value, dict):
                 if "external" in value:
                     self._found.lack(
-                        (*here, "external"), "is not taken from here; --etcd-servers names another store"
+                        (*here, "external"), "not supported here; use --etcd-servers for an external etcd"
                     )
                 self._found.note(here, NO_EFFECT)
             elif key == "featureGates" and isinstance(value, dict):
@@ -136,7 +136,7 @@ class Patches:
         elif isinstance(value, list) and all(isinstance(item, dict) and "name" in item for item in value):
             yield from ((str(item["name"]), written(item.get("value", ""))) for item in value)
         else:
-            self._found.mistake(path, "names with values are wanted")
+            self._found.mistake(path, "expected a mapping, or a list of names and values")
 
     def _argument(self, path: Path, component: str, name: str, value: str) -> None:
         process = PROCESSES[component]
@@ -151,7 +151,9 @@ class Patches:
             elif asked := [item for item in wanted if item in features.ON_REQUEST]:
                 self._add(process, f"--enable-admission-plugins={','.join(asked)}")
         elif name == "authorization-mode" and not set(value.split(",")) <= features.MODES:
-            self._found.lack(path, f"{value}: Argosy authorises by {', '.join(sorted(features.MODES))}")
+            self._found.lack(
+                path, f"{value}: Argosy supports only the authorization modes {', '.join(sorted(features.MODES))}"
+            )
         elif name in _FILES.get(component, ()):
             self._file(path, name, value)
         elif name in _TUNING[component].split() or name.startswith("audit-log-"):
@@ -168,7 +170,7 @@ class Patches:
             if there == mount.target or there.startswith(mount.target.rstrip("/") + "/"):
                 there = mount.source + there[len(mount.target.rstrip("/")) :]
         if there == value:
-            self._found.lack(path, f"{value}: no extraMounts lead there from a file of this machine")
+            self._found.lack(path, f"{value}: no extraMounts entry provides this file from the host")
         elif name == "audit-policy-file":
             self.cluster.audit_policy = there
         elif name == "config":

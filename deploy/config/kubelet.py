@@ -96,11 +96,11 @@ def of_file(document: Document) -> tuple[tuple[str, ...], tuple[str, ...]]:
 def of_fields(found: Findings, path: Path, body: object) -> tuple[str, ...]:
     """Return the flags for a KubeletConfiguration, whose `kind` is optional. Problems go to `found`."""
     if not isinstance(body, dict):
-        found.mistake(path, f"the fields of a {KIND} are wanted, such as maxPods")
+        found.mistake(path, f"expected the fields of a {KIND}, such as maxPods")
         return ()
     for key, wanted in (("kind", KIND), ("apiVersion", VERSION)):
         if body.get(key, wanted) != wanted:
-            found.mistake((*path, key), f"{body[key]!r}: {wanted} is wanted")
+            found.mistake((*path, key), f"{body[key]!r}: expected {wanted}")
             return ()
     node = NodePatch()
     take_fields(found, path, {key: value for key, value in body.items() if key not in ("kind", "apiVersion")}, node)
@@ -160,7 +160,7 @@ def take_flag(found: Findings, path: Path, name: str, value: str, node: NodePatc
         elif name in _TUNING_FLAGS.split():
             found.note(path, NO_EFFECT)
         else:
-            found.lack(path, f"Argosy's agent has no flag --{name}")
+            found.lack(path, f"Argosy's kubelet has no flag --{name}")
     except ValueError as error:
         found.mistake(path, str(error))
 

@@ -107,7 +107,7 @@ def _tls(found: Findings, path: Path, host: str, given: Mapping[str, Any], resul
     if given.get("ca_file"):
         lines["ca"] = copied("ca_file")
     if bool(given.get("cert_file")) != bool(given.get("key_file")):
-        found.mistake(path, "cert_file and key_file go together")
+        found.mistake(path, "cert_file and key_file must be set together")
     elif given.get("cert_file"):
         lines["client"] = [[copied("cert_file"), copied("key_file")]]
     return lines
@@ -121,7 +121,7 @@ def _rewrite(found: Findings, path: Path, rules: Mapping[str, str]) -> str:
     prefix = re.fullmatch(r"([A-Za-z0-9._/-]+)/\$[{]?[01][}]?", target)
     if len(rules) > 1 or not WHOLE_NAME.fullmatch(pattern) or prefix is None:
         found.mistake(
-            path, "containerd can put a path in front of each name (^(.*)$: proxy/$1), and rewrite in no other way"
+            path, "containerd supports only rewrites that add a path prefix to every name (^(.*)$: proxy/$1)"
         )
         return ""
     return prefix[1].strip("/")

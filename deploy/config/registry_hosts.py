@@ -34,14 +34,14 @@ def endpoint(text: str) -> str:
     except ValueError:
         is_fine = False
     if not is_fine or parts.query or parts.fragment or parts.username or re.search(r"[\s\"\\]", url):
-        raise ValueError(f"{text!r}: a URL such as https://mirror.example:5000 is wanted")
+        raise ValueError(f"{text!r}: expected a URL such as https://mirror.example:5000")
     return url.rstrip("/")
 
 
 def host_name(text: str) -> str:
     """Validate a registry name as used in image references. `*` matches all other registries."""
     if text != "*" and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9.-]*(:\d{1,5})?|\[[0-9a-fA-F:]+\](:\d{1,5})?", text):
-        raise ValueError(f"{text!r}: a registry's name is wanted, such as docker.io or registry.example:5000")
+        raise ValueError(f"{text!r}: expected a registry name such as docker.io or registry.example:5000")
     return text
 
 

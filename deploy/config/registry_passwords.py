@@ -33,7 +33,9 @@ def with_headers(hosts: Mapping[str, str], logins: Logins) -> dict[str, str]:
     for host, login in logins.items():
         if login.get("identitytoken"):
             release = ".".join(map(str, HEADERS_FROM))
-            raise ValueError(f"containerd {release} takes no identity token for {host}: put it into a pull secret")
+            raise ValueError(
+                f"containerd {release} does not accept an identity token for {host}: put it in an image pull secret"
+            )
     named = (DOCKER[0] if host == DOCKER[1] else host for host in logins)
     texts = {**dict.fromkeys(named, hosts.get(DEFAULT_FOLDER, "")), **hosts}
     return {registry: _with_headers(registry, tomllib.loads(text), logins) for registry, text in texts.items()}

@@ -174,5 +174,5 @@ def check_gates(flags: Flags) -> None:
         if value.lower() not in ("true", "false"):
             raise UsageError(f"--feature-gates: {item!r} is not NAME=true or NAME=false")
         if (value.lower() == "true") == (name in OFF):
-            state = "is not in Argosy" if name in OFF else "cannot be switched off"
+            state = "is not implemented in Argosy" if name in OFF else "cannot be disabled"
             raise UsageError(f"--feature-gates={item}: that feature {state}")

@@ -36,7 +36,7 @@ def config_of(flags: Flags, host: Host) -> Config:
     signing = flags.text("service-account-signing-key-file")
     issuer = flags.text("service-account-issuer")
     if bool(signing) != bool(issuer):
-        raise UsageError("--service-account-signing-key-file and --service-account-issuer belong together")
+        raise UsageError("--service-account-signing-key-file and --service-account-issuer must be used together")
     check_gates(flags)
     _check_apis(flags)
     if signing:
@@ -91,7 +91,7 @@ def config_of(flags: Flags, host: Host) -> Config:
 def _serving_pair(flags: Flags, address: str, host: Host) -> tuple[str, str]:
     certificate, key = flags.text("tls-cert-file"), flags.text("tls-private-key-file")
     if bool(certificate) != bool(key):
-        raise UsageError("--tls-cert-file and --tls-private-key-file belong together")
+        raise UsageError("--tls-cert-file and --tls-private-key-file must be used together")
     if certificate:
         return certificate, key
     if not (folder := flags.text("cert-dir")):
@@ -102,7 +102,7 @@ def _serving_pair(flags: Flags, address: str, host: Host) -> tuple[str, str]:
 def _check_apis(flags: Flags) -> None:
     for item in flags.texts("runtime-config"):
         if item.partition("=")[2].lower() not in ("", "true", "1"):
-            raise UsageError(f"--runtime-config={item}: an API cannot be switched off")
+            raise UsageError(f"--runtime-config={item}: an API cannot be disabled")
 
 
 def _advertised(flags: Flags, bound: str) -> str:

@@ -116,7 +116,11 @@ class Flags:
     def note(self) -> str:
         """Return a warning that lists the flags that had no effect, or an empty string."""
         idle = [f"--{name}" for name in self._given if self.known[name].tunes]
-        return f"{self.program}: taken, but without effect in Argosy: {', '.join(idle)}" if idle else ""
+        return (
+            (f"{self.program}: these flags are accepted but have no effect in Argosy: {', '.join(idle)}")
+            if idle
+            else ""
+        )
 
 
 def help_text(program: str, flags: Iterable[Flag]) -> str:
@@ -124,8 +128,8 @@ def help_text(program: str, flags: Iterable[Flag]) -> str:
     shown = sorted((flag for flag in flags if not flag.hidden), key=lambda flag: flag.name)
     heads = [f"--{flag.name}" + ("" if flag.kind == "bool" else f" {flag.kind}") for flag in shown]
     width = max(map(len, heads))
-    lines = [f"{program}, done by Argosy, for controller-runtime's envtest", "", "Flags:"]
+    lines = [f"{program}, implemented by Argosy for controller-runtime's envtest", "", "Flags:"]
     for head, flag in zip(heads, shown, strict=True):
-        about = flag.about or ("changes nothing here" if flag.tunes else f"only {' or '.join(flag.only)}")
+        about = flag.about or ("accepted but has no effect" if flag.tunes else f"only {' or '.join(flag.only)}")
         lines.append(f"      {head.ljust(width)}   {about}")
     return "\n".join(lines) + "\n"

@@ -34,7 +34,7 @@ def chosen(environment: Mapping[str, str]) -> tuple[str, ...]:
         select(names)
     except ValueError:
         known = ", ".join(sorted(controller.name for controller in ALL))
-        raise UsageError(f"{VARIABLE}={text}: 1 is for all controllers; their names are {known}") from None
+        raise UsageError(f"{VARIABLE}={text}: expected 1 for all controllers, or names from {known}") from None
     return names
 
 

@@ -25,12 +25,14 @@ def config_of(flags: Flags) -> Config:
     """Convert the flags to a Config. Raises UsageError if they are invalid or unsupported."""
     name = flags.text("name", "default")
     if len(members := flags.texts("initial-cluster")) > 1 or any(not one.startswith(f"{name}=") for one in members):
-        raise UsageError(f"--initial-cluster={','.join(members)}: Argosy's etcd for envtest is one member, {name!r}")
+        raise UsageError(
+            f"--initial-cluster={','.join(members)}: Argosy's etcd for envtest has only one member, {name!r}"
+        )
     scheme, address = _address(flags)
     secure = scheme == "https"
     for flag in ("cert-file", "key-file"):
         if secure != (flag in flags):
-            raise UsageError(f"--{flag} and an https URL in --listen-client-urls belong together")
+            raise UsageError(f"--{flag} and an https URL in --listen-client-urls must be used together")
     if flags.is_on("client-cert-auth") and "trusted-ca-file" not in flags:
         raise UsageError("--client-cert-auth needs --trusted-ca-file")
     level = flags.text("log-level", "info")

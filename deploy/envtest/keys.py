@@ -35,8 +35,8 @@ def check_verifying(signing: str, verifying: tuple[str, ...]) -> None:
     for path in verifying:
         if _public(path, "--service-account-key-file") != own:
             raise UsageError(
-                f"--service-account-key-file={path} is another key than {signing}, which signs: "
-                "only tokens of that one are known here"
+                f"--service-account-key-file={path} does not match the signing key {signing}; only tokens signed "
+                "with that key are accepted"
             )
 
 
@@ -56,5 +56,5 @@ def _public(path: str, flag: str) -> bytes:
         else:
             key = serialization.load_pem_public_key(pem)
     except ValueError:
-        raise UsageError(f"{flag}={path} holds no key in PEM") from None
+        raise UsageError(f"{flag}={path} contains no PEM key") from None
     return key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)

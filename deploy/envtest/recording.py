@@ -33,7 +33,7 @@ def kept(environment: Mapping[str, str], clock: Clock) -> Iterator[str]:
         prefix = f"envtest-{datetime.fromtimestamp(settings.begun_s, UTC):%Y%m%d-%H%M%S}-"
         path = os.path.abspath(tempfile.mkdtemp(prefix=prefix, dir=above))
     except OSError as error:
-        raise OSError(f"{VARIABLE}={above}: {error.strerror}; it names a folder for recordings") from None
+        raise OSError(f"{VARIABLE}={above}: {error.strerror}; it must name a directory for recordings") from None
     folder.begin(path, settings)
     try:
         yield f"{path}/apiserver"

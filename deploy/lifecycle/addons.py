@@ -44,13 +44,13 @@ def check(addon: Addon, config: ClusterConfig) -> None:
     """Raise AddonError if this cluster cannot run the add-on."""
     there = f"add-on {addon.name}: cluster {config.name!r}"
     if config.api_only:
-        raise AddonError(f"{there} is an API only (`up --api-only`), which has none")
+        raise AddonError(f"{there} is API-only (`up --api-only`), so it cannot run add-ons")
     if not config.has_control_plane:
-        raise AddonError(f"{there} has its control plane on another machine: ask there")
+        raise AddonError(f"{there} has its control plane on another machine; run the command there")
     if addon.needs_lan and not config.is_on_lan:
-        raise AddonError(f"{there} is one of several machines, where you run your own")
+        raise AddonError(f"{there} spans several machines, where you must run your own instead")
     if addon.program and shutil.which(addon.program) is None:
-        raise AddonError(f"add-on {addon.name}: {addon.program} is not installed; `argosy setup` installs it")
+        raise AddonError(f"add-on {addon.name}: {addon.program} is not installed; run `argosy setup` to install it")
     if addon.program == "nginx" and (why := nginx_versions.too_old(nginx_modules.version())):
         raise AddonError(f"add-on {addon.name}: {why}; install a newer nginx")
 
@@ -86,7 +86,7 @@ def add(layout: Layout, wanted: Sequence[Addon], change: unfinished.Change) -> C
             answers = partial(netns.accepts, group.namespace, group.ip, item.port)
             if not wait_until(answers, time_limits.step_s(READY_S), launch.FRUGAL_POLL_S):
                 logs = f"`argosy logs {item.name}-1{which(layout.name)}`"
-                raise AddonError(f"add-on {item.name} does not answer: {logs} may say why")
+                raise AddonError(f"add-on {item.name} does not respond; see {logs} for the reason")
     return config
 
 
@@ -161,24 +161,28 @@ async def _clear(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -
     async with bring_up.client(layout, before) as api:
         for item in gone:
             if item == GATEWAY:
-                await bring_up.until(partial(gateway_api.withdraw, api), "Gateways keep addresses", READY_S)
+                await bring_up.until(
+                    partial(gateway_api.withdraw, api), "Gateways still have their addresses", READY_S
+                )
             for reference in (each for each in item.objects if each not in shared):
-                await bring_up.until(partial(_delete, api, reference), f"{reference[3]} stays", READY_S)
+                await bring_up.until(partial(_delete, api, reference), f"{reference[3]} is not deleted", READY_S)
             for kind in item.kinds:
                 attempt = partial(_delete_kind, api, kind, item.finalizers)
-                stays.append(await bring_up.until(attempt, f"{kind} stay", READY_S))
+                stays.append(await bring_up.until(attempt, f"{kind} are not deleted", READY_S))
             if item.program == "nginx" and all(other.program != "nginx" for other in kept):
                 for number in range(1, before.apiservers + 1):
                     shutil.rmtree(layout.ingress(number), ignore_errors=True)
             if item == INGRESS:
                 own = [ip for group in topology_of(layout, before).control for ip in group.ips]
                 attempt = partial(_forget_addresses, api, own)
-                stays.append(await bring_up.until(attempt, "Ingresses keep addresses", READY_S))
+                stays.append(await bring_up.until(attempt, "Ingresses still have their addresses", READY_S))
             if item == LOAD_BALANCER:
-                await bring_up.until(partial(_has_no_balancers, api), "Services keep their addresses", READY_S)
+                await bring_up.until(partial(_has_no_balancers, api), "Services still have their addresses", READY_S)
             if item == REGISTRY:
                 other = registry_hosting.host(layout, REGISTRY.switch.turned(before, on=False))
-                await bring_up.until(partial(registry_hosting.announce, api, other), "its ConfigMap stays", READY_S)
+                await bring_up.until(
+                    partial(registry_hosting.announce, api, other), "the registry's ConfigMap is not updated", READY_S
+                )
                 stays.append(_pushed(layout))
     return [item for item in stays if item]
 

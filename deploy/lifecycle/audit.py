@@ -56,7 +56,9 @@ def check_same(file: str, layout: Layout) -> None:
     """Raise ValueError if a policy is given and the existing cluster has a different one or none."""
     there = Path(_policy(layout))
     if file and (not there.exists() or there.read_bytes() != _read(file)):
-        raise ValueError(f"cluster {layout.name!r} is there with another audit policy or none; {anew(layout.name)}")
+        raise ValueError(
+            f"cluster {layout.name!r} already exists with a different audit policy or none; {anew(layout.name)}"
+        )
 
 
 def _policy(layout: Layout) -> str:

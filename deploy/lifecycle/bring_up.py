@@ -83,7 +83,7 @@ async def until(attempt: Callable[[], Awaitable[T | None]], what: str, timeout_s
         except ApiError as error:
             problem = str(error)
         if loop.time() >= deadline_s:
-            raise NotUp(f"{what}: not within {timeout_s:.0f} s ({problem})")
+            raise NotUp(f"{what}: timed out after {timeout_s:.0f} s ({problem})")
         await asyncio.sleep(POLL_S)
 
 
@@ -96,7 +96,7 @@ async def wait_api(api: Client, sockets: Sequence[str], timeout_s: float) -> Non
         found = {item["metadata"]["name"] for item in (await api.namespaces.list()).items}
         return True if {"default", "kube-system"} <= found else None
 
-    await until(attempt, "the API server does not answer", timeout_s)
+    await until(attempt, "the API server does not respond", timeout_s)
 
 
 async def wait_nodes(
@@ -123,7 +123,9 @@ async def wait_nodes(
                     problem = str(error)
                 await asyncio.sleep(POLL_S)
     except TimeoutError:
-        raise NotUp(f"not all of {', '.join(names)} are Ready: not within {timeout_s:.0f} s ({problem})") from None
+        raise NotUp(
+            f"not all of {', '.join(names)} are Ready: timed out after {timeout_s:.0f} s ({problem})"
+        ) from None
 
 
 async def _nodes_that(check: Callable[[JsonObject], bool], api: Client, labels: str) -> AsyncIterator[set[str]]:
@@ -201,12 +203,12 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
     if config.ingress:
         wanted.append(addon_objects.ingress_class())
     if config.gateway:
-        await until(partial(gateway_api.install, api), "the Gateway API's kinds cannot be made", timeout_s)
+        await until(partial(gateway_api.install, api), "cannot install the Gateway API CRDs", timeout_s)
         wanted.append(addon_objects.gateway_class())
     if config.snapshots:
         from argosy.control_plane.controllers.snapshot.definitions import ALL, LOCAL_CLASS
 
-        await until(partial(definitions.install, api, ALL), "the kinds of snapshots cannot be made", timeout_s)
+        await until(partial(definitions.install, api, ALL), "cannot install the VolumeSnapshot CRDs", timeout_s)
         wanted.append((snapshots.GROUP, "v1", snapshots.CLASSES, LOCAL_CLASS))
     if config.has_nginx:
         clients = [ip for item in topology.control for ip in item.ingress_client_ips]
@@ -220,13 +222,21 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
     for group, version, plural, obj in wanted:
         # With several control planes, `argosy.deploy.failover` maintains the endpoints.
         make = partial(_create, api.resource(group, version, plural), obj, corrects=config.endpoint is None)
-        making.append(until(make, f"{obj['kind']} {obj['metadata']['name']} cannot be made", timeout_s))
-    making.append(until(partial(_withdraw, api, OLDER_AGENTS), "a right of older agents stays", timeout_s))
+        making.append(until(make, f"cannot create {obj['kind']} {obj['metadata']['name']}", timeout_s))
     making.append(
-        until(partial(_withdraw_metrics, api, authority), "objects of an older metrics server stay", timeout_s)
+        until(
+            partial(_withdraw, api, OLDER_AGENTS), "cannot delete the ClusterRoleBinding of older kubelets", timeout_s
+        )
+    )
+    making.append(
+        until(
+            partial(_withdraw_metrics, api, authority),
+            "cannot delete the objects of an older metrics server",
+            timeout_s,
+        )
     )
     announce = partial(registry_hosting.announce, api, registry_hosting.host(layout, config))
-    making.append(until(announce, "the local registry cannot be announced", timeout_s))
+    making.append(until(announce, "cannot publish the local registry's ConfigMap", timeout_s))
     await asyncio.gather(*making)
     if not config.is_on_lan:
         info = ClusterInfo(
@@ -239,7 +249,9 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
             config.service_cidr,
             cni=config.cni,
         )
-        await until(partial(_publish, api, info), "what machines that join must know cannot be told", timeout_s)
+        await until(
+            partial(_publish, api, info), "cannot publish the ConfigMap that joining machines read", timeout_s
+        )
 
 
 async def _withdraw(api: Client, binding: str) -> bool:

@@ -67,7 +67,7 @@ def remove(layout: Layout) -> None:
         return not left
 
     if not wait_until(gone, KILL_TIMEOUT_S):
-        raise CleanupError(f"processes do not end: {', '.join(str(pid) for pid in processes(layout))}")
+        raise CleanupError(f"these processes did not exit: {', '.join(str(pid) for pid in processes(layout))}")
     if os.geteuid() == 0:
         _remove_surroundings(layout)
     _mark_logs(layout)
@@ -107,9 +107,9 @@ def _remove_surroundings(layout: Layout) -> None:
         try:
             network.remove()
         except (netns.CommandError, OSError) as error:
-            raise CleanupError(f"the network cannot be cleaned: {error}") from None
+            raise CleanupError(f"cannot clean up the network: {error}") from None
     if not wait_until(lambda: cgroups.remove(layout.cgroup), KILL_TIMEOUT_S):
-        raise CleanupError(f"control group {layout.cgroup} is still in use")
+        raise CleanupError(f"cgroup {layout.cgroup} is still in use")
     mount_leftovers.remove(layout)
     loop_devices.detach(layout.state)
     for path in mounts_below((layout.state, layout.run)):

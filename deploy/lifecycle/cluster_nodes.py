@@ -41,9 +41,11 @@ def add_node(
 def new_node(config: ClusterConfig, name: str, *, cpus: float, memory_bytes: int, disk_bytes: int) -> NodeConfig:
     """Return the node that would be added. Raises ConfigError if the cluster cannot have it."""
     if config.api_only:
-        raise ConfigError(f"cluster {config.name!r} is an API only (`up --api-only`): it has no nodes of its own")
+        raise ConfigError(f"cluster {config.name!r} is API-only (`up --api-only`), so nodes cannot be added")
     if not config.is_on_lan:
-        raise ConfigError(f"the nodes of cluster {config.name!r} are machines: `argosy join` on a machine adds it")
+        raise ConfigError(
+            f"the nodes of cluster {config.name!r} are machines: run `argosy join` on a machine to add it"
+        )
     return config.next_node(name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
 
 

@@ -55,13 +55,13 @@ def call(layout: Layout, op: str, *, timeout_s: float = CALL_TIMEOUT_S, **argume
                 line = stream.readline(MAX_LINE_BYTES)
     except (FileNotFoundError, ConnectionRefusedError):
         raise NotRunning(
-            f"cluster {layout.name!r} is not running; `argosy up{which(layout.name)}` starts it"
+            f"cluster {layout.name!r} is not running; run `argosy up{which(layout.name)}` to start it"
         ) from None
     except OSError as error:
         kind = Silent if isinstance(error, TimeoutError | BlockingIOError) else ControlError
-        raise kind(f"the supervisor of cluster {layout.name!r} does not answer: {error}") from None
+        raise kind(f"the supervisor of cluster {layout.name!r} does not respond: {error}") from None
     if not line:
-        raise ControlError(f"the supervisor of cluster {layout.name!r} ended without an answer")
+        raise ControlError(f"the supervisor of cluster {layout.name!r} exited without responding")
     answer: Answer = json.loads(line)
     if not answer.pop("ok", False):
         raise ControlError(str(answer.get("error", "no reason given")))

@@ -39,7 +39,7 @@ async def drain(api: Client, name: str, timeout_s: float) -> None:
     if node is None:
         return
     before = (meta.spec(node).get("unschedulable"), meta.labels(node).get(EXCLUDE_LABEL))
-    left = "nothing is known of its pods"
+    left = "its pods have not been listed yet"
     try:
         await nodes.patch(name, _cordon(True, ""))
         async with asyncio.timeout(timeout_s):
@@ -54,7 +54,7 @@ async def drain(api: Client, name: str, timeout_s: float) -> None:
         with contextlib.suppress(ApiError):
             await nodes.patch(name, _cordon(*before))
         if isinstance(error, TimeoutError):
-            raise DrainError(f"{name} stays, as it is not drained after {timeout_s:g} s: {left}") from None
+            raise DrainError(f"{name} was kept because the drain timed out after {timeout_s:g} s: {left}") from None
         raise
 
 
@@ -78,7 +78,7 @@ async def _what_is_left(api: Client, name: str) -> str:
         return refused
     if going:
         shown = ", ".join(meta.key(pod) for pod in going[:SHOWN_PODS])
-        return f"{len(going)} pods have not ended, such as {shown}"
+        return f"{len(going)} pods have not terminated, such as {shown}"
     staying = {meta.uid(pod) for pod in pods}
     for piece in (await api.endpointslices.list()).items:
         for endpoint in piece.get("endpoints") or ():
@@ -117,4 +117,4 @@ async def _balancer_addresses(api: Client, name: str) -> str:
     leases = api.leases
     found = await leases.list(namespace=lb.LEASE_NAMESPACE, fields=f"metadata.name={lb.lease_name(name)}")
     held = ", ".join(sorted(address for lease in found.items for address in lb.addresses_of(lease)))
-    return f"it still answers for {held}" if held else ""
+    return f"it still holds the load balancer addresses {held}" if held else ""

@@ -59,7 +59,7 @@ def make_folder(folder: str) -> None:
     try:
         os.makedirs(folder, exist_ok=True)
         if os.listdir(folder):
-            raise ExportError(f"{folder} is not empty: give a new folder")
+            raise ExportError(f"{folder} is not empty: choose a new directory")
         if os.stat(folder).st_uid == os.geteuid() or os.geteuid() == 0:
             private_files.make_directory(folder)
     except OSError as error:
@@ -169,8 +169,8 @@ def machine_facts(version: str) -> str:
         f"kernel {platform.release()} {platform.version()}",
         f"{os.cpu_count()} CPUs, {pages * page_bytes >> 20} MiB of memory",
         f"/var/lib: {disk.free >> 20} MiB of {disk.total >> 20} free",
-        f"control groups: version {2 if cgroups.is_unified(found) else 1}",
-        f"lacking: {', '.join(packages.missing(optional=True)) or 'nothing'}",
+        f"cgroups: version {2 if cgroups.is_unified(found) else 1}",
+        f"missing: {', '.join(packages.missing(optional=True)) or 'nothing'}",
         *(_first_line(command) for command in _PROGRAMS),
     ]
     return "\n".join(lines) + "\n"

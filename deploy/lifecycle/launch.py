@@ -125,13 +125,13 @@ def check_supervised(layout: Layout) -> None:
         failing = control_socket.call(layout, "failing", timeout_s=5.0)
     except control_socket.NotRunning:
         output = tail(layout.error_log("supervisor"))
-        raise LaunchError(f"the supervisor ended: {output}") from None
+        raise LaunchError(f"the supervisor exited: {output}") from None
     except control_socket.ControlError:
         return
     for name, ended in failing.items():
         errors = layout.error_log(name)
         path = errors if os.path.exists(errors) and os.path.getsize(errors) else layout.log(name)
-        raise LaunchError(f"{name} does not run ({ended}): {tail(path)}")
+        raise LaunchError(f"{name} is not running ({ended}): {tail(path)}")
 
 
 def _is_well(layout: Layout) -> bool:
@@ -150,7 +150,7 @@ def await_well(layout: Layout) -> None:
     """Wait until every process is healthy, unless faults have been injected. Raises LaunchError on timeout."""
     limit_s = time_limits.step_s(WELL_S)
     if not os.path.isdir(layout.chaos) and not wait_until(lambda: _is_well(layout), limit_s, FRUGAL_POLL_S):
-        raise LaunchError(f"not every process is well; `argosy status{which(layout.name)}` tells which")
+        raise LaunchError(f"not every process is healthy; run `argosy status{which(layout.name)}` to see which")
 
 
 def tail(path: str, lines: int = 5) -> str:
@@ -159,7 +159,7 @@ def tail(path: str, lines: int = 5) -> str:
         with open(path, encoding="utf-8", errors="replace") as file:
             return f"{path} ends with:\n" + "".join(file.readlines()[-lines:])
     except OSError:
-        return f"{path} is not there"
+        return f"{path} does not exist"
 
 
 def stop(layout: Layout) -> None:
@@ -184,7 +184,7 @@ def halt(layout: Layout) -> None:
     if not _end_supervisor(
         layout, remove=False, within_s=time_limits.step_s(STOP_S) + node_stop.most_s(current(layout))
     ):
-        raise LaunchError(f"the supervisor does not end: {tail(layout.log('supervisor'))}")
+        raise LaunchError(f"the supervisor did not exit: {tail(layout.log('supervisor'))}")
 
 
 def _end_supervisor(layout: Layout, *, remove: bool, within_s: float = STOP_S) -> bool:

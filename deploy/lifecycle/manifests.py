@@ -98,7 +98,7 @@ def _objects(document: Document) -> list[Manifest]:
     for at, obj in enumerate(items):
         path = () if obj is data else ("items", at)
         if not isinstance(obj, dict) or not obj.get("apiVersion") or not obj.get("kind"):
-            raise ManifestError(f"{document.where(path)}: no object: apiVersion and kind are wanted")
+            raise ManifestError(f"{document.where(path)}: not a Kubernetes object: apiVersion and kind are required")
         if not isinstance(obj.get("metadata"), dict) or obj["metadata"].get("name") in (None, ""):
             raise ManifestError(f"{document.where(path)}: {obj['kind']} has no metadata.name")
         named = {**obj["metadata"], "apiVersion": obj["apiVersion"], "kind": obj["kind"]}
@@ -136,7 +136,7 @@ async def apply(api: Client, layout: Layout, found: Sequence[Manifest]) -> None:
             except ApiError as error:
                 if error.reason not in _SOON or clock.monotonic() >= deadline_s:
                     name = f"{item.obj['kind']} {item.obj['metadata']['name']}"
-                    raise ManifestError(f"{item.where}: {name} is refused: {error}") from None
+                    raise ManifestError(f"{item.where}: {name} was rejected: {error}") from None
             await asyncio.sleep(RETRY_S)
     write_private(_mark(layout), digest(found))
 

@@ -56,10 +56,10 @@ def copy(layout: Layout, node: str, *, here: str, there: str, inwards: bool) -> 
 def _inside(layout: Layout, node: str, command: Sequence[str]) -> list[str]:
     """Return the nsenter command line that runs `command` in a node. Raises NodeError or ConfigError."""
     if current(layout).node(node).crashed:
-        raise NodeError(f"node {node} is crashed; `argosy node start {node}{which(layout.name)}` starts it")
+        raise NodeError(f"node {node} is crashed; run `argosy node start {node}{which(layout.name)}` to start it")
     pid = cluster_nodes.node_pids(layout).get(node) if launch.is_running(layout) else None
     if pid is None:
-        raise NodeError(f"node {node} does not run; `argosy up{which(layout.name)}` starts what is missing")
+        raise NodeError(f"node {node} is not running; run `argosy up{which(layout.name)}` to start what is missing")
     return ["nsenter", "--target", str(pid), "--all", "--", *command]
 
 

@@ -27,7 +27,9 @@ def start(layout: Layout, limit_bytes: int = DEFAULT_LIMIT_BYTES) -> bool:
     """Start a recording, replacing a stopped one. Return False if one is running. Raises UserError or OSError."""
     config = cluster.current(layout)
     if limit_bytes < LEAST_LIMIT_BYTES:
-        raise RecordingError(f"a recording's limit is at least {LEAST_LIMIT_BYTES >> 20}Mi, not {limit_bytes} bytes")
+        raise RecordingError(
+            f"a recording's limit must be at least {LEAST_LIMIT_BYTES >> 20}Mi, not {limit_bytes} bytes"
+        )
     if not config.has_control_plane:
         raise RecordingError("this machine is only a node: record on one that has an API server")
     if is_on(layout):
@@ -35,14 +37,14 @@ def start(layout: Layout, limit_bytes: int = DEFAULT_LIMIT_BYTES) -> bool:
         return False
     if not _api_servers(switch.call_all(layout.recording)):
         raise RecordingError(
-            f"no API server of cluster {layout.name!r} answers: `argosy start{which(layout.name)}` starts it; one "
-            f"that runs since an earlier release needs `argosy stop{which(layout.name)}` first"
+            f"no API server of cluster {layout.name!r} responds: run `argosy start{which(layout.name)}` to start "
+            f"it; if an earlier release started it, run `argosy stop{which(layout.name)}` first"
         )
     settings = Settings(layout.name, RealClock().now(), limit_bytes, config.apiservers)
     folder.begin(layout.recording, settings)
     if not _api_servers(switch.call_all(layout.recording)):
         stop(layout)
-        raise RecordingError(f"{layout.recording} cannot be written to; the API server's log says why")
+        raise RecordingError(f"cannot write to {layout.recording}; see the API server's log for the reason")
     return True
 
 
@@ -65,7 +67,7 @@ def lines(layout: Layout, *, since_s: float = 0.0, title: str = "", further: Ite
     config = cluster.current(layout)
     settings = folder.settings(layout.recording)
     if settings is None:
-        start_it = f"`argosy record start{which(layout.name)}` begins it"
+        start_it = f"run `argosy record start{which(layout.name)}` to start one"
         raise RecordingError(f"cluster {layout.name!r} has no recording; {start_it}")
     if settings.ended_s is None:
         missing_s = _missing_since(layout)
@@ -103,9 +105,9 @@ def _with_other_machines(recorded: Iterator[Line], config: ClusterConfig) -> Ite
             if HOLLOW_LABEL.partition("=")[0] not in (line["object"]["metadata"].get("labels") or {}):
                 nodes.add(line["key"].removeprefix("nodes/"))
         elif line["type"] == "end" and here and (others := sorted(nodes - here)):
-            text = f"logs and processes are missing of nodes that do not run on this machine: {', '.join(others)}"
+            text = f"logs and processes are missing for nodes that run on other machines: {', '.join(others)}"
             yield {"type": "gap", "t": line["t"], "since": begun_s, "what": "logs", "text": text}
         if line["type"] == "end" and config.endpoint is not None:
-            text = "authors and refusals are missing of requests that API servers on other machines answered"
+            text = "authors and rejections are missing for requests that API servers on other machines handled"
             yield {"type": "gap", "t": line["t"], "since": begun_s, "what": "authors", "text": text}
         yield line

@@ -28,14 +28,19 @@ def read(path: str, config: ClusterConfig, layout: Layout) -> Settings:
     for process, flags in config.flags.items():
         for flag in flags if process.startswith("scheduler") else ():
             if flag.startswith(("--config=", "--scheduler-name=")) and flag != _flag(layout):
-                raise ValueError(f"{FLAG} and --flag {process}:{flag}: leave one of them out")
+                raise ValueError(f"{FLAG} cannot be combined with --flag {process}:{flag}")
     notes = list(settings.notes)
     if DEFAULT_SCHEDULER not in (profile.name for profile in settings.profiles):
-        notes.append(f"{path}: no profile is {DEFAULT_SCHEDULER}, so pods without a schedulerName get no node")
+        notes.append(
+            f"{path}: no profile is named {DEFAULT_SCHEDULER}, so pods without a schedulerName are not scheduled"
+        )
     for extender in settings.extenders if config.is_on_lan else ():
         host = parse_url(extender.url).host
         if host == "localhost" or host.startswith("127."):
-            notes.append(f"{path}: {extender.url} is not this machine, as the scheduler has a network of its own")
+            notes.append(
+                f"{path}: {extender.url} does not reach this machine, because the scheduler has its own network "
+                "namespace"
+            )
     return replace(settings, notes=tuple(notes))
 
 
@@ -59,7 +64,9 @@ def keep(settings: Settings, layout: Layout) -> None:
 def check_same(path: str, config: ClusterConfig, layout: Layout) -> None:
     """Raise ValueError if the existing cluster has a different scheduler configuration or none."""
     if not is_kept(read(path, config, layout), layout):
-        raise ValueError(f"cluster {layout.name!r} is there with another {FLAG} or none; {anew(layout.name)}")
+        raise ValueError(
+            f"cluster {layout.name!r} already exists with a different {FLAG} or none; {anew(layout.name)}"
+        )
 
 
 def _flag(layout: Layout) -> str:

@@ -111,7 +111,7 @@ def install(layout: Layout, kubeconfig: str) -> str:
     """
     if not os.path.isdir(BOOTED):
         raise SystemdError(
-            f"this machine's init is not systemd: have yours run `argosy up{which(layout.name)}` at boot"
+            f"this machine's init is not systemd: configure it to run `argosy up{which(layout.name)}` at boot"
         )
     text = unit_text(layout, kubeconfig)
     if _is_forking(layout):

@@ -51,7 +51,7 @@ def _check_removals(line: Sequence[str]) -> None:
     gone = {words[1] for words in map(str.split, simulated.splitlines()) if words[:1] == ["Remv"]} - GIVES_WAY
     if gone:
         raise InstallationError(
-            f"{', '.join(sorted(gone))} would have to be removed for it; nothing is changed. To do it all the same: "
+            f"installing would remove {', '.join(sorted(gone))}, so nothing was changed. To install anyway, run: "
             + " ".join(line)
         )
 

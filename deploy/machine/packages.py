@@ -39,7 +39,7 @@ NAMES: Final[dict[str, tuple[str, ...]]] = {
     "iptables-restore": ("iptables", "iptables-nft", "iptables", "iptables", "iptables"),
     "conntrack": ("conntrack", "conntrack-tools", "conntrack-tools", "conntrack-tools", "conntrack-tools"),
     "nsenter": ("util-linux", "util-linux", "util-linux", "util-linux-misc", "util-linux"),
-    "the CNI plug-ins": (*["containernetworking-plugins"] * 2, *["cni-plugins"] * 3),
+    "the CNI plugins": (*["containernetworking-plugins"] * 2, *["cni-plugins"] * 3),
     "a static busybox": ("busybox-static", "busybox", "busybox", "busybox-static", "busybox-static"),
     "slirp4netns": ("slirp4netns",),
     "mkfs.ext4": ("e2fsprogs",),
@@ -62,7 +62,7 @@ RUNTIMES: Final = ("crun", "runc")
 """The OCI runtimes, of which one is enough."""
 NODES: Final = (
     *("containerd", "ctr", "ip", "nft", "iptables-restore", "conntrack", "nsenter"),
-    *("the CNI plug-ins", "a static busybox"),
+    *("the CNI plugins", "a static busybox"),
 )
 UPLINK: Final = ("slirp4netns",)
 OPTIONAL: Final = ("mkfs.ext4", "nginx")
@@ -123,7 +123,7 @@ def missing(*, uplink: bool = True, optional: bool = False, tests: bool = False)
 
 def is_there(name: str) -> bool:
     """Return whether this machine has the requirement with this key in NAMES."""
-    if name == "the CNI plug-ins":
+    if name == "the CNI plugins":
         return any(os.path.exists(f"{folder}/bridge") for folder in CNI_BIN)
     if name == "nginx's stream module":
         return nginx_modules.stream() is not None

@@ -24,8 +24,8 @@ from argosy.deploy.spec.topology import MACHINE_DNS_PORT, Surroundings, on_machi
 
 PORTS_TRIED: Final = 100
 _ROOT: Final = (
-    "a cluster needs root (namespaces, mounts, control groups): run it with sudo, or have the API only: "
-    "`argosy up --api-only`"
+    "a cluster needs root (namespaces, mounts, cgroups): run it with sudo, or run only the API with `argosy up "
+    "--api-only`"
 )
 
 
@@ -105,7 +105,7 @@ def check_server_ports(config: ClusterConfig) -> None:
     if not port_is_free(MACHINE_DNS_PORT, config.address, socket.SOCK_DGRAM):
         problems.append(f"port {MACHINE_DNS_PORT}/udp on {config.address} (DNS)")
     if problems:
-        raise NotReady(f"in use on this machine: {', '.join(problems)}; --port moves the API's")
+        raise NotReady(f"in use on this machine: {', '.join(problems)}; use --port to change the API's ports")
 
 
 def check_store_ports(config: ClusterConfig) -> None:
@@ -114,7 +114,7 @@ def check_store_ports(config: ClusterConfig) -> None:
         for port in (item.client_port, item.peer_port):
             if not port_is_free(port, item.ip):
                 raise NotReady(
-                    f"port {port} on {item.ip} is in use, and the store of several control planes needs it"
+                    f"port {port} on {item.ip} is in use, and etcd needs it when there are several control planes"
                 )
 
 

@@ -57,7 +57,7 @@ def start_with_broken_store(vm: Vm) -> None:
     vm.run(f"systemctl stop {UNIT}; mv {STORE} {STORE}.away; touch {STORE}")
     since = vm.run("date +@%s")
     vm.run(f"systemctl start --no-block {UNIT}")
-    vm.wait_for(f"journalctl -u {UNIT} --since {since} | grep 'does not run'", SLOW_S)
+    vm.wait_for(f"journalctl -u {UNIT} --since {since} | grep 'is not running'", SLOW_S)
 
 
 def repair_store(vm: Vm) -> None:

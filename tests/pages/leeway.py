@@ -34,7 +34,7 @@ LEEWAY: dict[str, tuple[str, ...]] = {
     "scale": (r"CrashLoopBackOff +(\d.*\))",),
     "storage": (r"^pod/scratch (configured)",),
     "etcd": (
-        r"the store has (\d.*)\.$",  # the shared cluster has one member
+        r"etcd has (\d.*)\.$",  # the shared cluster has one member
         r"kube-root-ca\.crt( .*)",
     ),
     "tour": (

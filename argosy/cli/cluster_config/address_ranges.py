@@ -40,8 +40,8 @@ def chosen(config: ClusterConfig, ip_family: str, said: Mapping[str, Any], nodes
     name = _checked(ip_family) or next(map(_name_of, given.values()), "ipv4")
     for key, found in given.items():
         if _name_of(found) != name:
-            wanted = " and ".join(f"an IPv{version} range" for version in VERSIONS[name])
-            raise ValueError(f"{FIELDS[key]} {_text(found)}: the IP family is {name}, which takes {wanted}")
+            wanted = " and ".join(f"an IPv{version} CIDR" for version in VERSIONS[name])
+            raise ValueError(f"{FIELDS[key]} {_text(found)}: the IP family is {name}, which requires {wanted}")
 
     def usual(four: str, six: str) -> tuple[Network, ...]:
         return tuple(ipaddress.ip_network(four if version == 4 else six) for version in VERSIONS[name])
@@ -71,7 +71,7 @@ def as_stored(said: Mapping[str, Any]) -> dict[str, Any]:
 def _checked(ip_family: str) -> str:
     name = ip_family.strip().lower()
     if ip_family and name not in VERSIONS:
-        raise ValueError(f"--ip-family {ip_family}: ipv4, ipv6 or dual")
+        raise ValueError(f"--ip-family {ip_family}: must be ipv4, ipv6 or dual")
     return name
 
 
@@ -88,6 +88,6 @@ def _check_sizes(pods: Network, services: Network, nodes: int) -> None:
     if pods.overlaps(services):
         raise ValueError(f"podSubnet {pods} overlaps serviceSubnet {services}")
     if pods.prefixlen > bits or 1 << (bits - pods.prefixlen) < nodes:
-        raise ValueError(f"podSubnet {pods}: too small for {nodes} nodes, of which each has a /{bits}")
+        raise ValueError(f"podSubnet {pods}: too small for {nodes} nodes, which need a /{bits} each")
     if not least <= services.prefixlen <= most:
-        raise ValueError(f"serviceSubnet {services}: between /{least} and /{most}")
+        raise ValueError(f"serviceSubnet {services}: the prefix length must be between /{least} and /{most}")

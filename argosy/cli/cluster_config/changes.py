@@ -34,7 +34,9 @@ def applied(existing: ClusterConfig, layout: Layout, options: Options, wanted: F
     scheduler_file.check_same(options.scheduler_config, layout, existing)
     groups = options.node_group
     if groups and node_groups.node_groups(groups, own_nodes(existing)) != existing.node_groups:
-        raise ValueError(f"cluster {existing.name!r} is there with other node groups; {anew(existing.name)}")
+        raise ValueError(
+            f"cluster {existing.name!r} already exists with different node groups; {anew(existing.name)}"
+        )
     for key, value in address_ranges.as_stored(wanted.cluster).items():
         if value != getattr(existing, key) and not (key == "kubelet" and options.kubelet_config):
             there = f"{key.replace('_', ' ')} cannot change from {getattr(existing, key)}"
@@ -97,13 +99,15 @@ def _check_counts(existing: ClusterConfig, options: Options, wanted: FileSetting
         "hollow-nodes": existing.hollow_nodes,
         "apiservers": existing.apiservers,
         "port": existing.port,
-        "etcd-servers": ",".join(existing.etcd_servers) or "of its own",
+        "etcd-servers": ",".join(existing.etcd_servers) or "(built-in)",
     }
     for key, value in asked.items():
         if value is not None and value != there[key]:
-            change = f"`argosy node add|remove{which(existing.name)}` changes it"
+            change = f"run `argosy node add|remove{which(existing.name)}` to change it"
             how = change if key == "nodes" else anew(existing.name)
-            raise ValueError(f"cluster {existing.name!r} is there with --{key} {there[key]}, not {value}; {how}")
+            raise ValueError(
+                f"cluster {existing.name!r} already exists with --{key} {there[key]}, not {value}; {how}"
+            )
 
 
 def _check_ways(existing: ClusterConfig, options: Options) -> None:
@@ -140,8 +144,8 @@ def has_flags(config: ClusterConfig, flags: dict[str, list[str]]) -> bool:
         for flag in given:
             addon = addon_list.of_flag(process, flag)
             if addon is not None and not addon.switch.is_on(config):
-                how = f"`argosy addons add {addon.name}{which(config.name)}` adds it"
-                raise ValueError(f"cluster {config.name!r} is there without --flag {process}:{flag}; {how}")
+                how = f"run `argosy addons add {addon.name}{which(config.name)}` to add it"
+                raise ValueError(f"cluster {config.name!r} already exists without --flag {process}:{flag}; {how}")
     there, asked = addon_list.other_flags(config.flags), addon_list.other_flags(flags)
     return all(there.get(process, [])[-len(given) :] == given for process, given in asked.items())
 
@@ -154,7 +158,7 @@ def _check_disks(existing: ClusterConfig, options: Options) -> None:
     for flag, size_bytes in asked.items():
         if there[flag] != {size_bytes}:
             raise ValueError(
-                f"cluster {existing.name!r} is there with other disks than {flag} asks for; {anew(existing.name)}"
+                f"cluster {existing.name!r} already exists with a different {flag}; {anew(existing.name)}"
             )
 
 
@@ -170,12 +174,12 @@ def _with_nodes(config: ClusterConfig, options: Options, wanted: FileSettings) -
     for at, node in enumerate(wanted.nodes or ()):
         found = next((item for item in there if item.name == node.name), None) if node.name else there[at]
         if found is None:
-            how = f"`argosy node add {node.name}{which(config.name)}` makes it"
+            how = f"run `argosy node add {node.name}{which(config.name)}` to create it"
             raise ValueError(f"cluster {config.name!r} has no node {node.name!r}: {how}")
         for what, is_same in _parts(found, node, options, len(there)).items():
             if not is_same:
-                hint = "`kubectl taint` changes them" if what == "taints" else anew(config.name)
-                raise ValueError(f"{_said(wanted)}: node {found.name} is there with other {what}; {hint}")
+                hint = "use `kubectl taint` to change them" if what == "taints" else anew(config.name)
+                raise ValueError(f"{_said(wanted)}: node {found.name} already exists with different {what}; {hint}")
         config = config.with_node(replace(found, labels=node.labels))
     return config
 

@@ -35,26 +35,31 @@ def with_endpoint(config: ClusterConfig, virtual_ip: str, endpoint: str) -> Clus
     Raises ValueError, NoAddress or JoinError if the endpoint cannot be used.
     """
     if virtual_ip and endpoint:
-        raise ValueError("--virtual-ip and --endpoint: the cluster has one address; --tls-san gives it further names")
+        raise ValueError(
+            "--virtual-ip and --endpoint cannot be combined: a cluster has one endpoint; use --tls-san to add "
+            "more names"
+        )
     if not virtual_ip and not endpoint:
         return config
     flag = f"--virtual-ip {virtual_ip}" if virtual_ip else f"--endpoint {endpoint}"
     wanted = _virtual(virtual_ip, config.port, flag) if virtual_ip else _users(endpoint, config.port, flag)
     if config.endpoint is not None:
         if wanted != config.endpoint:
-            raise ValueError(f"{flag}: cluster {config.name!r} has its address, {config.endpoint}, and keeps it")
+            raise ValueError(
+                f"{flag}: cluster {config.name!r} already has the endpoint {config.endpoint}, which cannot change"
+            )
         return config
     if not check_ip(wanted.host) and family_of(wanted.host) != config.families[0]:
-        raise ValueError(f"{flag}: the control planes are reached by {config.families[0]}")
+        raise ValueError(f"{flag}: must be an {config.families[0]} address, like those of the control planes")
     if config.etcd_servers:
         raise ValueError(f"{flag}: several control planes are not supported with --etcd-servers")
     if config.stores != 1:
-        fewer = f"`argosy up --stores 1{which(config.name)}` leaves one of a store that is there"
-        raise ValueError(f"{flag}: each of several control planes has one store member, not {config.stores}; {fewer}")
-    if wanted.is_virtual and VirtualIp(wanted.host, config.address).is_taken():
+        fewer = f"run `argosy up --stores 1{which(config.name)}` to scale an existing etcd down to one"
         raise ValueError(
-            f"{flag}: a machine has that address; give one that is free, and that DHCP does not hand out"
+            f"{flag}: with several control planes, each must have one etcd member, not {config.stores}; {fewer}"
         )
+    if wanted.is_virtual and VirtualIp(wanted.host, config.address).is_taken():
+        raise ValueError(f"{flag}: the address is already in use; choose a free one outside the DHCP range")
     return replace(config, endpoint=wanted)
 
 
@@ -62,14 +67,14 @@ def _virtual(text: str, port: int, flag: str) -> Endpoint:
     try:
         return Endpoint(str(ipaddress.ip_address(text.strip())), port, is_virtual=True)
     except ValueError:
-        raise ValueError(f"{flag}: not an IP address; a name is given as --endpoint") from None
+        raise ValueError(f"{flag}: not an IP address; use --endpoint for a hostname") from None
 
 
 def _users(text: str, own_port: int, flag: str) -> Endpoint:
     host, port = bootstrap.parse_server(text.strip(), own_port)
     host = _host(host, flag)
     if is_loopback(host) or port == 65_535:
-        raise ValueError(f"{flag}: other machines are to reach it at that port and the next")
+        raise ValueError(f"{flag}: must be reachable from other machines, on that port and the next one")
     return Endpoint(host, port)
 
 
@@ -80,5 +85,5 @@ def _host(text: str, flag: str) -> str:
         return str(ipaddress.ip_address(host))
     except ValueError:
         if not _HOST.fullmatch(host):
-            raise ValueError(f"{flag}: neither an address nor a host's name in ASCII") from None
+            raise ValueError(f"{flag}: not an IP address or an ASCII hostname") from None
     return host

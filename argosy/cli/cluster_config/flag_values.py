@@ -41,20 +41,22 @@ def refuse_others(existing: ClusterConfig, *checks: tuple[str, bool, bool]) -> N
     """
     for flag, is_said, is_so in checks:
         if is_said and not is_so:
-            raise ValueError(f"cluster {existing.name!r} is there with another {flag} or none; {anew(existing.name)}")
+            raise ValueError(
+                f"cluster {existing.name!r} already exists with a different {flag} setting; {anew(existing.name)}"
+            )
 
 
 def check_stores(stores: int, external: tuple[str, ...]) -> None:
     """Raise ValueError unless there are 1, 3 or 5 etcd members, or etcd is external."""
     if stores not in (1, 3, 5) and not external:
-        raise ValueError(f"--stores {stores}: 1, 3 or 5 members form a majority sensibly")
+        raise ValueError(f"--stores {stores}: the number of etcd members must be 1, 3 or 5")
 
 
 def manifest_paths(paths: list[str]) -> tuple[str, ...]:
     """Return the paths as absolute paths. Raises ValueError if one does not exist."""
     for path in paths:
         if not os.path.exists(path):
-            raise ValueError(f"--manifests {path}: there is no such file or folder")
+            raise ValueError(f"--manifests {path}: no such file or directory")
     return tuple(os.path.abspath(path) for path in paths)
 
 
@@ -63,7 +65,9 @@ def check_proxy_mode(proxy_mode: str) -> None:
     from argosy.deploy.spec.cluster import PROXY_MODES
 
     if proxy_mode not in PROXY_MODES:
-        raise ValueError(f"--proxy-mode {proxy_mode}: iptables or nftables, or none where another program does that")
+        raise ValueError(
+            f"--proxy-mode {proxy_mode}: must be iptables, nftables, or none to run your own Service proxy"
+        )
 
 
 def check_pod_network(cni: str, segments: int = 1) -> None:
@@ -72,9 +76,11 @@ def check_pod_network(cni: str, segments: int = 1) -> None:
     from argosy.deploy.spec.layout import MAX_SEGMENTS
 
     if cni not in CNIS:
-        raise ValueError(f"--cni {cni}: auto, vxlan or none; another plug-in is installed by its manifest, on none")
+        raise ValueError(
+            f"--cni {cni}: must be auto, vxlan or none; to use another plugin, pass none and apply its manifest"
+        )
     if not 1 <= segments <= MAX_SEGMENTS:
-        raise ValueError(f"--segments {segments}: between 1 and {MAX_SEGMENTS}")
+        raise ValueError(f"--segments {segments}: must be between 1 and {MAX_SEGMENTS}")
 
 
 def check_ingress(ingress: bool, port: int) -> None:
@@ -82,9 +88,9 @@ def check_ingress(ingress: bool, port: int) -> None:
     import shutil
 
     if ingress and shutil.which("nginx") is None:
-        raise ValueError("--ingress: nginx is not installed; `argosy setup` installs it")
+        raise ValueError("--ingress: nginx is not installed; run `argosy setup` to install it")
     if not 0 <= port < 1 << 16:
-        raise ValueError(f"--ingress-port {port}: between 1 and 65535")
+        raise ValueError(f"--ingress-port {port}: must be between 1 and 65535")
 
 
 def with_addons(config: ClusterConfig, **is_asked: bool) -> ClusterConfig:
@@ -112,7 +118,7 @@ def local_registry_port(is_asked: bool, port: int, present: int = 0) -> int:
     if not is_asked and not port:
         return present
     if not 0 <= port < 1 << 16:
-        raise ValueError(f"--local-registry-port {port}: between 1 and 65535")
+        raise ValueError(f"--local-registry-port {port}: must be between 1 and 65535")
     local_registry.check_installed()
     return port or present or LOCAL_REGISTRY_PORT
 
@@ -129,7 +135,7 @@ def check_registries(registries: tuple[str, ...]) -> None:
             host_name(host)
             endpoint(url)
         except ValueError:
-            example = "HOST=URL, such as registry.example=http://localhost:5001"
+            example = "expected HOST=URL, such as registry.example=http://localhost:5001"
             raise ValueError(f"--registry {item}: {example}") from None
 
 
@@ -142,15 +148,15 @@ def node_size(node_cpus: float, node_memory: str, nodes: int) -> tuple[float, in
 
     whole_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     if node_cpus and not node_cpus >= LEAST_CPUS:
-        raise ValueError(f"--node-cpus {node_cpus:g}: a node needs {LEAST_CPUS:g} at least")
+        raise ValueError(f"--node-cpus {node_cpus:g}: must be at least {LEAST_CPUS:g}")
     if node_cpus > MOST_CPUS:
-        raise ValueError(f"--node-cpus {node_cpus:g}: {MOST_CPUS:g} at most")
+        raise ValueError(f"--node-cpus {node_cpus:g}: must be at most {MOST_CPUS:g}")
     try:
         memory_bytes = value(node_memory) if node_memory else max(1 << 30, whole_bytes // max(1, nodes))
     except ValueError:
-        raise ValueError(f"--node-memory {node_memory}: a size such as 512Mi or 4Gi is wanted") from None
+        raise ValueError(f"--node-memory {node_memory}: expected a size such as 512Mi or 4Gi") from None
     if memory_bytes < 128 << 20:
-        raise ValueError(f"--node-memory {node_memory}: a node needs 128Mi at least")
+        raise ValueError(f"--node-memory {node_memory}: must be at least 128Mi")
     return node_cpus or float(os.cpu_count() or 1), min(memory_bytes, whole_bytes) >> 20 << 20
 
 
@@ -161,7 +167,7 @@ def size(text: str, flag: str) -> int:
     try:
         return value(text)
     except ValueError:
-        raise ValueError(f"{flag} {text}: a size such as 512Mi or 8Gi is wanted") from None
+        raise ValueError(f"{flag} {text}: expected a size such as 512Mi or 8Gi") from None
 
 
 def disk_size(text: str, flag: str) -> int:
@@ -172,7 +178,7 @@ def disk_size(text: str, flag: str) -> int:
         return 0
     size_bytes = size(text, flag)
     if not LEAST_BYTES <= size_bytes <= MOST_DISK_BYTES:
-        raise ValueError(f"{flag} {text}: {LEAST_BYTES >> 20}Mi at least, {MOST_DISK_BYTES >> 40}Ti at most")
+        raise ValueError(f"{flag} {text}: must be between {LEAST_BYTES >> 20}Mi and {MOST_DISK_BYTES >> 40}Ti")
     if shutil.which("mkfs.ext4") is None:
-        raise ValueError(f"{flag} needs mkfs.ext4, of Debian's package e2fsprogs")
+        raise ValueError(f"{flag} needs mkfs.ext4; install the Debian package e2fsprogs")
     return size_bytes >> 20 << 20

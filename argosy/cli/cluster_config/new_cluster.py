@@ -26,17 +26,17 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
     proxy_mode, registries = options.proxy_mode or "iptables", tuple(options.registry or ())
     ingress = options.ingress or bool(options.ingress_port)
     if options.in_memory:
-        raise ValueError("--in-memory is for --api-only: a cluster with nodes is kept on disk")
+        raise ValueError("--in-memory requires --api-only: a cluster with nodes is stored on disk")
     external = tuple(url for url in options.etcd_servers.split(",") if url)
     flag_values.check_stores(stores, external)
     if not 1 <= apiservers <= 5:
-        raise ValueError(f"--apiservers {apiservers}: between 1 and 5")
+        raise ValueError(f"--apiservers {apiservers}: must be between 1 and 5")
     if not 0 <= len(nodes) <= MAX_MEMBERS:
-        raise ValueError(f"--nodes {len(nodes)}: between 0 and {MAX_MEMBERS}")
+        raise ValueError(f"--nodes {len(nodes)}: must be between 0 and {MAX_MEMBERS}")
     if not 0 <= options.port < 1 << 16:
-        raise ValueError(f"--port {options.port}: between 1 and 65535")
+        raise ValueError(f"--port {options.port}: must be between 1 and 65535")
     if not 0 <= hollow_nodes <= MAX_HOLLOW_NODES:
-        raise ValueError(f"--hollow-nodes {hollow_nodes}: between 0 and {MAX_HOLLOW_NODES}")
+        raise ValueError(f"--hollow-nodes {hollow_nodes}: must be between 0 and {MAX_HOLLOW_NODES}")
     flag_values.check_proxy_mode(proxy_mode)
     cni, segments = options.cni or "auto", 1 if options.segments is None else options.segments
     flag_values.check_pod_network(cni, segments)
@@ -88,7 +88,7 @@ def _check_named(config: ClusterConfig) -> None:
         kind, _, number = process.rpartition("-")
         most = config.stores if kind == "etcd" else config.apiservers
         if kind and number.isdigit() and not 1 <= int(number) <= most:
-            raise ValueError(f"--flag {process}:…: there is no {process}; there are {most}")
+            raise ValueError(f"--flag {process}:…: there is no {process}; the cluster has {most} of that kind")
 
 
 def node_list(options: Options, wanted: FileSettings) -> tuple[NodeSettings, ...]:
@@ -98,6 +98,6 @@ def node_list(options: Options, wanted: FileSettings) -> tuple[NodeSettings, ...
     if options.nodes is None:
         return (NodeSettings(),) * 3 if wanted.nodes is None else wanted.nodes
     if options.nodes < 0:
-        raise ValueError(f"--nodes {options.nodes}: between 0 and 250")
+        raise ValueError(f"--nodes {options.nodes}: must be between 0 and 250")
     named = (wanted.nodes or ())[: options.nodes]
     return named + (NodeSettings(),) * (options.nodes - len(named))

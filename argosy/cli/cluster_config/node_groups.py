@@ -22,7 +22,7 @@ def node_groups(given: list[str], nodes: int) -> tuple[NodeGroupConfig, ...]:
     for text in given:
         group = node_group(text, nodes)
         if group.name in found:
-            raise ValueError(f"--node-group {text}: there is another group {group.name!r}")
+            raise ValueError(f"--node-group {text}: duplicate group name {group.name!r}")
         found[group.name] = group
     return tuple(found.values())
 
@@ -31,7 +31,7 @@ def _number(text: str) -> float:
     try:
         return float(text)
     except ValueError:
-        raise ValueError(f"cpus={text}: a number is wanted") from None
+        raise ValueError(f"cpus={text}: expected a number") from None
 
 
 def node_group(text: str, nodes: int) -> NodeGroupConfig:
@@ -45,22 +45,22 @@ def node_group(text: str, nodes: int) -> NodeGroupConfig:
     name, equals, sizes = parts[0].partition("=")
     match = re.fullmatch(r"(\d{1,4}):(\d{1,4})", sizes)
     if not equals or match is None:
-        raise ValueError(f"--node-group {text}: {FORM}")
+        raise ValueError(f"--node-group {text}: expected {FORM}")
     try:
         check_name(name)
     except ValueError as error:
         raise ValueError(f"--node-group {text}: {error}") from None
     if len(name) > MAX_NAME_CHARS:
-        raise ValueError(f"--node-group {text}: a name has {MAX_NAME_CHARS} characters at most")
+        raise ValueError(f"--node-group {text}: the name must be at most {MAX_NAME_CHARS} characters")
     least, most = int(match[1]), int(match[2])
     if not least <= most <= MAX_MEMBERS or most == 0:
-        raise ValueError(f"--node-group {text}: MIN may not be above MAX, and MAX is between 1 and {MAX_MEMBERS}")
+        raise ValueError(f"--node-group {text}: MIN must not exceed MAX, and MAX must be between 1 and {MAX_MEMBERS}")
     options: dict[str, str] = {}
     for part in parts[1:]:
         key, equals, value = part.partition("=")
         if key not in ("cpus", "memory", "labels", "taints") or not equals or key in options:
             raise ValueError(
-                f"--node-group {text}: {part!r} is not one of cpus=, memory=, labels=, taints=, once each"
+                f"--node-group {text}: {part!r} is unknown or repeated; expected cpus=, memory=, labels= or taints="
             )
         options[key] = value
     try:

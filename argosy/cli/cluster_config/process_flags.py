@@ -27,11 +27,15 @@ def read(given: list[str]) -> dict[str, list[str]]:
     for item in given:
         process, colon, flag = item.partition(":")
         if not colon or not flag.startswith("--"):
-            raise ValueError(f"--flag {item}: PROCESS:--flag=value, such as controllers:--node-monitor-period=1")
+            raise ValueError(
+                f"--flag {item}: expected PROCESS:--flag=value, such as controllers:--node-monitor-period=1"
+            )
         kind = re.sub(r"-\d+$", "", process)
         if kind not in PROCESSES or re.fullmatch(r"(agent|proxy)-\d+", process):
             names = ", ".join(PROCESSES)
-            raise ValueError(f"--flag {item}: there is no process {process!r}; there are: {names}, and etcd-1, …")
+            raise ValueError(
+                f"--flag {item}: unknown process {process!r}; choose from: {names}, or an instance such as etcd-1"
+            )
         result.setdefault(process, []).append(_checked(kind, flag))
     return result
 
@@ -73,6 +77,8 @@ def _checked(process: str, flag: str) -> str:
         from argosy.control_plane.scheduler.configuration import file
 
         if not values["config"].startswith("/"):
-            raise ValueError(f"--flag {process}:{flag}: a path from / on is wanted; --scheduler-config takes any")
+            raise ValueError(
+                f"--flag {process}:{flag}: the path must be absolute; --scheduler-config accepts a relative one"
+            )
         file.load(values["config"])
     return kept

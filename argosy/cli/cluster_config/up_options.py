@@ -18,7 +18,7 @@ def _not_empty(context: typer.Context, name: str) -> str:
     """Raise ValueError for an explicitly empty `--name`, which usually comes from an unset shell variable."""
     source = context.get_parameter_source("name")
     if not name and source is not None and source.name != "DEFAULT":
-        raise ValueError("--name: a name is wanted")
+        raise ValueError("--name: must not be empty")
     return name
 
 

@@ -39,7 +39,7 @@ def backup(
 
     *names, file = words
     if len(names) > 1:
-        raise ValueError(f"one file is written, not {', '.join(words)}")
+        raise ValueError(f"expected one backup file, got {', '.join(words)}")
     name = names[0] if names else name
     layout = Layout(name)
     with transitions.changing(layout):
@@ -48,4 +48,4 @@ def backup(
         with Progress().step(f"cluster {name!r} is saved"):
             size_bytes = create.take(layout, config, file, with_disks=with_disks)
     again = f"`{own_name()} restore {file} --name NEW`"
-    print(f"{file} has {size_bytes / (1 << 20):.1f} MiB. {again} makes a cluster of it.")
+    print(f"Wrote {file} ({size_bytes / (1 << 20):.1f} MiB). Run {again} to create a cluster from it.")

@@ -22,7 +22,7 @@ def clusters(
     from argosy.deploy.spec import cluster
 
     if output not in ("text", "json", "name"):
-        raise ValueError(f"--output {output}: text, json and name are supported")
+        raise ValueError(f"--output {output}: must be text, json or name")
     if output == "name":
         print("".join(f"{name}\n" for name in cluster.clusters()), end="")
         return
@@ -32,7 +32,7 @@ def clusters(
     elif found:
         table([("NAME", "STATE", "NODES", "STORES", "CONTEXT"), *(tuple(map(str, item.values())) for item in found)])
     else:
-        print("There is no cluster; `argosy up` makes one.")
+        print("No clusters found. Run `argosy up` to create one.")
 
 
 def _describe(name: str) -> dict[str, str | int]:

@@ -57,7 +57,9 @@ def down(
                 with launch.changing(layout):  # Releasing the lock removes the files that a killed command has left.
                     pass
             print(
-                f"There is no cluster {name!r}." if is_root else f"You have no cluster {name!r}; root may: try sudo."
+                f"There is no cluster {name!r}."
+                if is_root
+                else f"You have no cluster {name!r}. If root created it, try sudo."
             )
     # This comes last, so that a broken kubeconfig cannot prevent the deletion.
     user_kubeconfigs.remove(os.environ, name)
@@ -84,10 +86,10 @@ def _leave_others(layout: Layout, *, force: bool) -> None:
     try:
         with launch.changing(layout):
             if planes.leave(layout, config):
-                print("The other control planes go on without this one.")
+                print("The other control planes continue without this one.")
     except (StoreError, OSError) as error:
         if not force:
             raise StoreError(
-                f"this control plane cannot leave in order: {error}; --force removes it anyway"
+                f"this control plane cannot leave the cluster cleanly: {error}; use --force to remove it anyway"
             ) from None
-        print(f"Note: {error}. If the cluster goes on, {forget} forgets this one.")
+        print(f"Note: {error}. If the cluster is still in use, run {forget} to remove this one from it.")

@@ -41,27 +41,30 @@ def hint(arguments: Sequence[str], environment: Mapping[str, str]) -> str:
     try:
         given = _parsed(command, arguments[2:])
     except ValueError as error:
-        return f"there is no command {verb!r}, and as kind's this is not understood ({error}). {_ours(verb)}"
+        return f"there is no command {verb!r}, and this is not a valid kind command either ({error}). {_ours(verb)}"
     given.name = given.name or environment.get("KIND_CLUSTER_NAME", "")
-    lines = [f"`{command}` is kind's command. Argosy's is:", *(f"    {line}" for line in _translated(command, given))]
+    lines = [
+        f"`{command}` is a kind command. The Argosy equivalent is:",
+        *(f"    {line}" for line in _translated(command, given)),
+    ]
     if getattr(given, "retain", False):
         lines.append("--retain is not needed: a cluster that fails to start stays until it is removed.")
     if given.quiet or given.verbosity:
-        lines.append("There is no --quiet and no --verbosity.")
+        lines.append("--quiet and --verbosity are not supported.")
     return "\n".join(lines)
 
 
 def _overview(arguments: Sequence[str]) -> str:
     text = f"there is no command {arguments[0]!r}. {_ours(arguments[0])}"
     if arguments[0] != "load" and set(arguments[1:]) - {"-h", "--help"}:
-        text += f"\nObjects of a cluster are kubectl's matter:\n    {shlex.join(['kubectl', *arguments])}"
+        text += f"\nTo work with objects in a cluster, use kubectl:\n    {shlex.join(['kubectl', *arguments])}"
     return text
 
 
 def _ours(verb: str) -> str:
     commands = [command for command in _FLAGS if command.split()[0] == verb]
     lines = [f"\n    kind {command:20}{_translated(command, _parsed(command, ()))[0]}" for command in commands]
-    return f"In the place of kind's:{''.join(lines)}"
+    return f"Equivalents of kind commands:{''.join(lines)}"
 
 
 def _parsed(command: str, arguments: Sequence[str]) -> argparse.Namespace:

@@ -36,17 +36,21 @@ def restore(
     from argosy.host import RealClock
 
     layout = Layout(name)
-    with launch.changing(layout), Progress().step("its files are restored"), restore.opened(file, layout) as backup:
+    with (
+        launch.changing(layout),
+        Progress().step("the cluster's files are restored"),
+        restore.opened(file, layout) as backup,
+    ):
         ports = restore.restore(backup, layout).port_mappings
     if ports:
-        print(f"Published ports, which may be others than before: -p {' -p '.join(map(str, ports))}.")
+        print(f"Published ports (they may differ from the original's): -p {' -p '.join(map(str, ports))}.")
     begun = RealClock().now()
     try:
         with restore_marker.running(layout):
             up(Options(name))
             config = launch.current(layout)
             if config.nodes:
-                with Progress().step("every node has spoken"):
+                with Progress().step("every node has reported its status"):
                     asyncio.run(restore.await_agents(layout, config, begun))
                 # `up` only warns about a loaded image that a node lacks.
                 image_loading.converge(
@@ -55,7 +59,7 @@ def restore(
             restore.finish(layout)
     except KeyboardInterrupt:
         print(
-            f"\nAll files of cluster {name!r} are there: `{own_name()} start{which(name)}` starts it.",
+            f"\nAll files of cluster {name!r} are restored. Run `{own_name()} start{which(name)}` to start it.",
             file=sys.stderr,
         )
         raise

@@ -39,7 +39,7 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
             with Progress().step(f"cluster {name!r} is stopped"):
                 launch.halt(layout)
         elif not was_running:
-            print(f"Cluster {name!r} does not run.")
+            print(f"Cluster {name!r} is not running.")
             return
-    again = "starts it again" if not config.in_memory else "starts it anew, and empty: it was in memory"
-    print(f"`{own_name()} start{which(name)}` {again}.")
+    again = "to start it again" if not config.in_memory else "to start it again, empty: its data was in memory"
+    print(f"Run `{own_name()} start{which(name)}` {again}.")

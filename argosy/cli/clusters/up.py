@@ -75,7 +75,7 @@ def _up(options: Options, begun: HeadStart | None) -> None:
         _up_api_only(layout, options, wanted, known, objects)
         return
     if options.in_memory:
-        raise ValueError("--in-memory: only with --api-only")
+        raise ValueError("--in-memory requires --api-only")
     files = external_store.Files(options.etcd_ca, options.etcd_certificate, options.etcd_key)
     if os.geteuid() != 0:
         with progress.step("check"):
@@ -108,7 +108,7 @@ def _up(options: Options, begun: HeadStart | None) -> None:
     elif config.has_control_plane:
         _say_what_to_try(layout, progress)
     else:
-        print(f"This machine is node {config.nodes[0].name!r} again after {progress.total_s():.1f} s.")
+        print(f"This machine rejoined as node {config.nodes[0].name!r} after {progress.total_s():.1f} s.")
 
 
 def _carry_out(
@@ -168,7 +168,7 @@ def _say_notes(wanted: FileSettings) -> None:
     """Print the notes about configuration and proxies that are shown once, when a cluster is created."""
     from argosy.deploy.nodes import containerd
 
-    unreachable = "is on loopback, which nodes do not reach: they pull images without it"
+    unreachable = "points to loopback, which nodes cannot reach, so they pull images without the proxy"
     for note in (*wanted.notes, *(f"{name} {unreachable}" for name in containerd.unreachable_proxies())):
         print(f"Note: {note}.")
 
@@ -184,7 +184,7 @@ def _up_api_only(
     from argosy.deploy.spec import cluster
 
     if wanted.nodes or wanted.cluster.keys() - address_ranges.FIELDS.keys() or wanted.registries or wanted.faults:
-        raise ValueError(f"{wanted.file}: asks for nodes, or for what only those have, and --api-only is without")
+        raise ValueError(f"{wanted.file}: has nodes or settings that need nodes, but --api-only runs no nodes")
     plain = replace(options, config="", skip_unsupported=False, manifests=None)
     paths = [os.path.abspath(path) for path in options.manifests or ()]
     with transitions.changing(layout, unfinished.STARTS) as change:
@@ -206,10 +206,12 @@ def _wanted(options: Options) -> FileSettings:
     from argosy.deploy.config.file_settings import FileSettings
 
     if options.like_kind and options.config:
-        raise ValueError("--like-kind is in the place of a file: with kind's own as --config it is not needed")
+        raise ValueError(
+            "--like-kind cannot be combined with --config; it is not needed with a kind configuration file"
+        )
     if not options.config:
         if options.skip_unsupported:
-            raise ValueError("--skip-unsupported is for --config")
+            raise ValueError("--skip-unsupported requires --config")
         if not options.like_kind:
             return FileSettings()
         from argosy.deploy.config import kind
@@ -261,7 +263,9 @@ def _new_cluster(
 
     config = new_cluster.config(options, wanted, uplink=uplink)
     if options.demo and not config.has_own_cni and not config.manifests:
-        raise ValueError("--demo: with --cni none its pods have no network; name a plug-in's file with --manifests")
+        raise ValueError(
+            "--demo: its pods have no network with --cni none; pass a CNI plugin's manifest with --manifests"
+        )
     preflight.check_tunnel(config)
     preflight.check_families(config)
     external_store.check(config.etcd_servers, files, uplink=uplink)

@@ -86,7 +86,7 @@ def remove(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOpti
         stays = addons.remove(layout, unwanted, change)
         user_kubeconfigs.forget_kinds(os.environ, api_url(launch.current(layout)))
     if stays:
-        print(f"What is yours stays, though Argosy does not serve it now: {', '.join(stays)}.")
+        print(f"Your objects were kept, but Argosy no longer acts on them: {', '.join(stays)}.")
     _say_others(layout)
 
 
@@ -94,4 +94,4 @@ def _say_others(layout: Layout) -> None:
     from argosy.deploy.spec import cluster
 
     if cluster.current(layout).endpoint is not None:
-        print("That is so on this control plane: type the same on the others.")
+        print("This changed only this control plane. Run the same command on the others.")

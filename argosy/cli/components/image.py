@@ -117,7 +117,7 @@ def _check_nodes(name: str) -> None:
 
     config = launch.current(Layout(name))
     if not config.nodes and not config.node_groups:
-        raise ValueError(f"no node of cluster {name!r} is on this machine: load images on the machines that joined")
+        raise ValueError(f"cluster {name!r} has no nodes on this machine; load images on the machines that joined it")
 
 
 def from_packages(
@@ -151,14 +151,14 @@ def from_packages(
     from argosy.deploy.spec.layout import Layout
 
     if not load and output is None:
-        raise ValueError("say where the image is to go: --load, or --output FILE")
+        raise ValueError("no destination for the image: pass --load or --output FILE")
     if load:
         _check_nodes(name)
     spec = package_image.PackageImage(
         image, packages, shlex.split(command), user, expose or (), env or (), writable or (), without or ()
     )
     progress = Progress()
-    with progress.step(f"{package_image.full_name(image)} made"):
+    with progress.step(f"{package_image.full_name(image)} built"):
         archive = package_image.build(spec)
     if output is not None:
         with progress.step(f"{output} written"):

@@ -109,7 +109,7 @@ def remove(
     layout, progress, timeout_s = Layout(name), Progress(), seconds(timeout, "--timeout")
     config = launch.current(layout)
     if not config.has_control_plane:
-        raise ValueError(f"`argosy down{which(name)}` makes this machine leave the cluster")
+        raise ValueError(f"run `argosy down{which(name)}` to make this machine leave the cluster")
     unfinished.check(layout, (*unfinished.NODE_STATES, "node remove"))
     is_begun = any(record.subject == node for record in unfinished.left(layout))
     own = next((item for item in config.nodes if item.name == node), None)
@@ -137,7 +137,7 @@ def _drain(layout: Layout, node: str, timeout_s: float) -> None:
     try:
         _with_api(layout, lambda api: draining.drain(api, node, timeout_s))
     except draining.DrainError as error:
-        raise draining.DrainError(f"{error}; --force removes it all the same") from None
+        raise draining.DrainError(f"{error}; use --force to remove it anyway") from None
 
 
 def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
@@ -212,9 +212,11 @@ def cp(
     inside = from_node or to_node
     here = target if from_node else source
     if inside is None or (from_node and to_node) or not here:
-        raise ValueError("one of the two is NODE:PATH, the other a path of this machine (./a:b, if it has a colon)")
+        raise ValueError("one argument must be NODE:PATH and the other a local path (write ./a:b if it has a colon)")
     if here == "-":
-        raise ValueError(f"- is not supported; `argosy node exec{which(name)} {inside[1]} -- tar …` takes archives")
+        raise ValueError(
+            f"- is not supported; to stream an archive, use `argosy node exec{which(name)} {inside[1]} -- tar …`"
+        )
     node_commands.copy(Layout(name), inside[1], here=here, there=inside[2], inwards=from_node is None)
 
 

@@ -28,8 +28,8 @@ def add(name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
 
     The member becomes a voter once it has caught up.
     """
-    layout, member = _change(name, "store add", "", "a store member is added")
-    _say(layout, f"{member} is a member of the store")
+    layout, member = _change(name, "store add", "", "an etcd member is added")
+    _say(layout, f"{member} joined etcd")
 
 
 def remove(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
@@ -38,7 +38,7 @@ def remove(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
     The last member cannot be removed. In a cluster with several control planes, use this to remove a control plane
     that is gone.
     """
-    layout, _ = _change(name, "store remove", member, f"store member {member} is removed")
+    layout, _ = _change(name, "store remove", member, f"etcd member {member} is removed")
     _say(layout, f"{member} is gone")
 
 
@@ -47,8 +47,8 @@ def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
 
     Use this when a member has lost its data or needs to start over.
     """
-    layout, _ = _change(name, "store replace", member, f"store member {member} is replaced")
-    _say(layout, f"{member} has all data again")
+    layout, _ = _change(name, "store replace", member, f"etcd member {member} is replaced")
+    _say(layout, f"{member} has caught up")
 
 
 def _change(name: str, command: str, member: str, step: str) -> tuple[Layout, str]:
@@ -85,4 +85,4 @@ def _say(layout: Layout, done: str) -> None:
 
     config = launch.current(layout)
     count = config.stores if config.endpoint is None else len(planes.current(layout, config))
-    print(f"{done}; the store has {store_members.tolerance(count)}.")
+    print(f"{done}; etcd has {store_members.tolerance(count)}.")

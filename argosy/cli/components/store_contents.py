@@ -36,7 +36,7 @@ def keys(prefix: PrefixArgument = "", name: NameOption = DEFAULT_NAME) -> None:
             async for item in store.keys(os.fsencode(prefix))
         ]
         if not rows:
-            raise ValueError(f"no key begins with {prefix!r}; `argosy store keys{which(name)}` lists all")
+            raise ValueError(f"no key begins with {prefix!r}; run `argosy store keys{which(name)}` to list all keys")
         table([("KEY", "CREATED", "MODIFIED", "WRITES"), *rows])
 
     _read(name, work)
@@ -89,7 +89,7 @@ def watch(
                 async for event in store.changes(os.fsencode(prefix), first):
                     print(f"{event.kv.mod_revision}  {describe(event)}", flush=True)
             except Forgotten as forgotten:
-                print(f"argosy: {forgotten}, and goes on there", file=sys.stderr)
+                print(f"argosy: {forgotten}; continuing from there", file=sys.stderr)
                 first = forgotten.oldest
 
     async def work(store: StoreReader) -> None:
@@ -114,7 +114,7 @@ def members(name: NameOption = DEFAULT_NAME) -> None:
 
 def _state(status: pb.StatusResponse | None) -> tuple[str, ...]:
     if status is None:
-        return ("no answer", "-", "-", "-", "-")
+        return ("no response", "-", "-", "-", "-")
     role = "leader" if status.leader == status.header.member_id else "learner" if status.isLearner else "follower"
     numbers = (status.raftTerm, status.raftIndex, status.raftAppliedIndex, status.header.revision)
     return (role if status.leader else "no leader", *map(str, numbers))
@@ -137,7 +137,7 @@ async def _existing(store: StoreReader, key: str, name: str, revision: int = 0) 
     found = await store.get(os.fsencode(key), revision) if key else None
     if found is None:
         then = f" at revision {revision}" if revision else ""
-        raise ValueError(f"there is no key {key!r}{then}; `argosy store keys{which(name)}` lists those there are")
+        raise ValueError(f"there is no key {key!r}{then}; run `argosy store keys{which(name)}` to list all keys")
     return found
 
 

@@ -68,8 +68,8 @@ def logs(
             export.write_file(f"{folder}/missing.json", json.dumps(scrub(problems), indent=1))
     finally:
         export.give(folder, os.environ)
-    without = f", but for {', '.join(problems)}: missing.json says why" if problems else ""
-    print(f"{folder} has what there is of cluster {name!r}{without}.")
+    without = f", except for {', '.join(problems)} (see missing.json)" if problems else ""
+    print(f"Exported cluster {name!r} to {folder}{without}.")
 
 
 def _status(name: str) -> str:
@@ -102,7 +102,7 @@ def _objects(layout: Layout, folder: str) -> str:
             async with asyncio.timeout(API_TIMEOUT_S):
                 await export.list_objects(api, found)
         except TimeoutError:
-            raise TimeoutError(f"the API server does not answer within {API_TIMEOUT_S:g} s") from None
+            raise TimeoutError(f"the API server did not respond within {API_TIMEOUT_S:g} s") from None
         finally:
             await api.close()
 
@@ -142,11 +142,13 @@ def kubeconfig(
     layout = Layout(name)
     config = launch.current(layout)
     if not config.has_control_plane:
-        raise ValueError(f"this machine is a node of {name!r}: its kubeconfig is on the machine of the control plane")
+        raise ValueError(
+            f"this machine is only a node of {name!r}; export the kubeconfig on the control plane's machine"
+        )
     server = api_url(config)
     if internal:
         if config.api_only:
-            raise ValueError(f"--internal: cluster {name!r} is an API only, and has no other address than {server}")
+            raise ValueError(f"--internal: cluster {name!r} is API-only, and its only address is {server}")
         first = topology_of(layout, config).control[0]
         server = f"https://{host_port(first.ip, first.port)}"
     source = context.get_parameter_source("file")

@@ -65,7 +65,7 @@ def logs(
     there = [path for process in processes for path in _files(process, folder)]
     if not there:
         names = ", ".join(_processes(folder))
-        raise FileNotFoundError(f"{component} has no log in {folder}; there are: {names or 'none'}")
+        raise FileNotFoundError(f"{component} has no log in {folder}; available logs: {names or 'none'}")
     count = "+1" if lines < 0 else str(lines)
     headers = "-v" if len(processes) > 1 else "-q"
     shown = [str(path) for path in there if follow or path.stat().st_size] or [str(there[0])]

@@ -74,7 +74,9 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     unfinished.check(layout)
     journal.check_settled(layout)
     if transitions.is_stopping(layout):
-        raise launch.LaunchError(f"cluster {name!r} is stopping; `argosy stop{which(name)}` waits until it has")
+        raise launch.LaunchError(
+            f"cluster {name!r} is stopping; run `argosy stop{which(name)}` to wait until it has stopped"
+        )
 
 
 def _add_store(report: dict[str, Any], problems: Sequence[Problem]) -> None:
@@ -126,8 +128,8 @@ def _add_node_states(layout: Layout, config: ClusterConfig, report: dict[str, An
 
 def _say_what_ends(certificates: dict[str, str]) -> None:
     for path, end in certificates.items():
-        what = "An authority" if path.endswith("ca.crt") else "A certificate that was not renewed"
-        print(f"\n{what} ends on {end[:10]}: {path}")
+        what = "A CA certificate" if path.endswith("ca.crt") else "A certificate that was not renewed"
+        print(f"\n{what} expires on {end[:10]}: {path}")
 
 
 def _state(node: JsonObject | None) -> str:
@@ -202,7 +204,7 @@ def _print(report: dict[str, Any]) -> None:
                 item["name"],
                 str(item["pid"] or "-"),
                 item["state"],
-                "ok" if item["healthy"] else item.get("problem") or "not well",
+                "ok" if item["healthy"] else item.get("problem") or "unhealthy",
                 str(item["restarts"]),
                 f"{item['pss_bytes'] / (1 << 20):.1f} MiB",
                 f"{percent:.1f} %",
@@ -210,11 +212,11 @@ def _print(report: dict[str, Any]) -> None:
             )
         )
     memory_bytes = sum(item["pss_bytes"] for item in report["processes"])
-    lines.append(("in all", "", "", "", "", f"{memory_bytes / (1 << 20):.1f} MiB", "", ""))
+    lines.append(("total", "", "", "", "", f"{memory_bytes / (1 << 20):.1f} MiB", "", ""))
     table(lines, SPARE)
     for item in report["processes"]:
         if item.get("reason"):
-            print(f"\n{item['name']} ended with {item['exit']}: {item['reason']}")
+            print(f"\n{item['name']} exited with {item['exit']}: {item['reason']}")
     for text in report.get("store", ()):
         print(f"\n{text}")
     print()

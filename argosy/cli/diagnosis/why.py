@@ -109,9 +109,9 @@ async def _ask(flags: Flags) -> tuple[list[Explanation], str]:
 
     timeout_s, targets = seconds(flags.timeout, "--timeout"), _targets(flags.words or ())
     if timeout_s <= 0:
-        raise ValueError(f"--timeout {flags.timeout}: it must be longer than nothing")
+        raise ValueError(f"--timeout {flags.timeout}: must be greater than zero")
     if flags.everywhere and (flags.namespace or any(name for _, name in targets)):
-        raise ValueError("-A looks in every namespace, so it goes with neither -n nor a name")
+        raise ValueError("-A covers every namespace, so it cannot be combined with -n or an object name")
     reader, access, own_namespace = _connect(flags)
     namespace = None if flags.everywhere else flags.namespace.strip().lower() or own_namespace
     async with contextlib.aclosing(reader):
@@ -125,9 +125,9 @@ async def _ask(flags: Flags) -> tuple[list[Explanation], str]:
         if kinds and not any(each.namespaced for each, _ in wanted):
             namespace = None
         found = await live.unwell(reader, namespace, kinds=kinds, timeout_s=timeout_s, **access)
-    what = f"All {' and '.join(each.plural for each, _ in wanted)} are" if kinds else "All is"
-    where = f"the namespace {namespace}; -A looks in every namespace" if namespace else "the cluster"
-    return found, f"{what} well in {where}."
+    what = f"All {' and '.join(each.plural for each, _ in wanted)} are" if kinds else "Everything is"
+    where = f"the namespace {namespace}; use -A to check every namespace" if namespace else "the cluster"
+    return found, f"{what} healthy in {where}."
 
 
 def _targets(words: Sequence[str]) -> list[tuple[str, str]]:
@@ -140,7 +140,7 @@ def _targets(words: Sequence[str]) -> list[tuple[str, str]]:
     parts = [word.split("/") for word in given]
     if any(len(each) != 2 or not all(each) for each in parts):
         raise ValueError(
-            f"{' '.join(given)}: give TYPE/NAME or TYPE NAME, such as pod/web, and the namespace with -n"
+            f"{' '.join(given)}: expected TYPE/NAME or TYPE NAME, such as pod/web; pass the namespace with -n"
         )
     return [(type_.lower(), name) for type_, name in parts]
 
@@ -180,12 +180,16 @@ async def _served(reader: Reader, access: Access, timeout_s: float) -> Sequence[
     except (ApiError, TimeoutError) as error:
         if isinstance(error, ApiError) and error.code == 401:
             again = f"argosy export kubeconfig{places.which(access['cluster'])}"
-            raise ValueError(f"the API server does not know this user; `{again}` gives a new kubeconfig") from None
+            raise ValueError(
+                f"the API server rejected the credentials; run `{again}` to get a new kubeconfig"
+            ) from None
         if isinstance(error, ApiError) and error.code not in (503, 504):
             raise
-        said = error.message if isinstance(error, ApiError) else f"not within {timeout_s:g}s"
+        said = error.message if isinstance(error, ApiError) else f"timed out after {timeout_s:g}s"
         status = f"argosy status{places.which(access['cluster'])}"
-        raise ValueError(f"the API server does not answer; `{status}` shows whether it runs ({said})") from None
+        raise ValueError(
+            f"the API server does not respond; run `{status}` to see whether it is running ({said})"
+        ) from None
 
 
 def _resource(served: Sequence[ApiResource], type_: str) -> ApiResource:

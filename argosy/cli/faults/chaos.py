@@ -104,17 +104,17 @@ def partition(
     Components that share a network link, such as those on cp-1, are isolated together.
     """
     if bool(groups) == bool(targets):
-        raise ValueError("either components, with or without --from, or --groups a,b:c")
+        raise ValueError("pass either components (optionally with --from) or --groups a,b:c")
     if groups and from_:
-        raise ValueError("--from goes with components, not with --groups")
+        raise ValueError("--from cannot be combined with --groups")
     others = [part for item in from_ or () for part in item.split(",") if part]
     parts = [[part for part in group.split(",") if part] for group in groups.split(":")] if groups else [targets]
     if groups and len(parts) < 2:
-        raise ValueError(f"--groups {groups}: two at least, such as etcd-1:etcd-2,etcd-3")
+        raise ValueError(f"--groups {groups}: expected at least two groups, such as etcd-1:etcd-2,etcd-3")
     if groups and not all(parts):
         raise ValueError(f"--groups {groups}: a group is empty")
     if from_ and not others:
-        raise ValueError(f"--from {','.join(from_)}: nobody is named; without --from it is from all others")
+        raise ValueError(f"--from {','.join(from_)}: names no component; omit --from to isolate from all others")
     settings = {"groups": [*parts, *([others] if others else [])], "one_way": one_way}
     _inject(name, "partition", [], settings, for_, dry_run)
 
@@ -164,7 +164,7 @@ def rate(
     """Limit components' network bandwidth."""
     match = _RATE.fullmatch(to)
     if match is None:
-        raise ValueError(f"--to {to}: a rate such as 512kbit, 10mbit or 1gbit")
+        raise ValueError(f"--to {to}: expected a rate such as 512kbit, 10mbit or 1gbit")
     bits_per_s = int(float(match.group(1)) * _FACTORS[(match.group(2) or "").lower()])
     _inject(name, "rate", targets, {"bits_per_s": bits_per_s, "one_way": one_way}, for_, dry_run)
 
@@ -256,9 +256,9 @@ def random(
     try:
         runner.run(cluster, steps, lambda text: print(text, flush=True) if not as_json else None)
     except KeyboardInterrupt:
-        print("Cut short; its faults are healed.")
+        print("Interrupted; the injected faults are healed.")
     else:
-        print("Over; its faults are healed.") if not as_json else None
+        print("Done; the injected faults are healed.") if not as_json else None
 
 
 def _step(step: Step) -> dict[str, Any]:
@@ -283,7 +283,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     elif found:
         show(found, name)
     else:
-        print("No fault is in force.")
+        print("No active faults.")
     journal.check_settled(Layout(name))
 
 
@@ -306,7 +306,7 @@ def heal(
     for fault in healed:
         print(f"Healed: {kind_of(fault.kind).describe(fault)}.")
     if not healed:
-        print("No fault is in force.")
+        print("No active faults.")
 
 
 def _inject(name: str, kind: str, targets: list[str], settings: dict[str, Any], for_: str, dry_run: bool) -> None:
@@ -320,11 +320,15 @@ def _inject(name: str, kind: str, targets: list[str], settings: dict[str, Any], 
     fault = Fault(kind, tuple(targets), settings)
     if dry_run:
         checked = inject.check(cluster, fault, for_s)
-        print(f"Would be: {kind_of(kind).describe(checked)}{f', for {for_s:g} s' if for_s else ''}.")
+        print(f"Dry run: {kind_of(kind).describe(checked)}{f', for {for_s:g} s' if for_s else ''}.")
         for step in kind_of(kind).steps(cluster, checked):
             print(f"  {step}")
         return
     fault = inject.inject(cluster, fault, for_s)
     print(f"{f'Fault {fault.id}: ' if fault.id else ''}{kind_of(kind).describe(fault)}.")
     if fault.id:
-        print(f"It heals after {for_s:g} s." if for_s else f"`argosy chaos heal {fault.id}{which(name)}` heals it.")
+        print(
+            f"It heals after {for_s:g} s."
+            if for_s
+            else f"Run `argosy chaos heal {fault.id}{which(name)}` to heal it."
+        )

@@ -30,6 +30,7 @@ def envtest_assets(
     assets.write(folder, kubectl)
     if kubectl is None:
         typer.echo(
-            "kubectl is not installed and left out: few suites use it; install it and run this again", err=True
+            "kubectl was left out because it is not installed; if your suite needs it, install it and run this again",
+            err=True,
         )
     typer.echo(f"export KUBEBUILDER_ASSETS={folder.absolute()}")

@@ -32,17 +32,21 @@ def examples(
 ) -> None:
     """List or copy the documentation's example files."""
     if folder is None:
-        table([("EXAMPLE", "WHAT IT IS"), *((_name(entry), _about(entry)) for entry in _entries())])
-        print(f"\n`{own_name()} examples FOLDER` copies all of them, `{own_name()} examples FOLDER web.yaml` one.")
+        table([("EXAMPLE", "DESCRIPTION"), *((_name(entry), _about(entry)) for entry in _entries())])
+        print(
+            f"\nRun `{own_name()} examples FOLDER` to copy all, or `{own_name()} examples FOLDER web.yaml` to "
+            "copy one."
+        )
         return
     if folder.suffix == ".yaml" and not folder.is_dir():
-        raise ValueError(f"the folder comes first: `{own_name()} examples . {folder}` copies it to this one")
+        raise ValueError(f"the directory must come first; run `{own_name()} examples . {folder}` to copy it here")
     files = {folder / file.relative_to(EXAMPLES): file.read_bytes() for file in _files(_chosen(names or ()))}
     lacking = {path: content for path, content in files.items() if not _has(path, content)}
     changed = [str(path) for path in lacking if path.exists() or path.is_symlink()]
     if changed and not force:
         raise ValueError(
-            f"nothing was copied, as it would overwrite {', '.join(changed)}: name another folder, or add --force"
+            f"nothing was copied, as it would overwrite {', '.join(changed)}: choose another directory, or add "
+            "--force"
         )
     for path, content in lacking.items():
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -70,7 +74,9 @@ def _chosen(names: Sequence[str]) -> list[Path]:
     known = {name: entry for entry in _entries() for name in (entry.stem, entry.name, _name(entry))}
     known |= {str(file.relative_to(EXAMPLES)): file for file in _files(_entries())}
     if unknown := [name for name in names if name.lower() not in known]:
-        raise ValueError(f"there is no example {', '.join(map(repr, unknown))}: `{own_name()} examples` lists them")
+        raise ValueError(
+            f"there is no example {', '.join(map(repr, unknown))}: run `{own_name()} examples` to list them"
+        )
     return [known[name.lower()] for name in names] or _entries()
 
 

@@ -107,9 +107,9 @@ def join(
 
 def _say_joined(name: str, node: str, progress: Progress) -> None:
     which = places.which(name)
-    print(f"This machine is node {node!r} after {progress.total_s():.1f} s.")
-    print(f"    {own_name()} status{which}    # its processes")
-    print(f"    {own_name()} down{which}    # it leaves; then `kubectl delete node {node}` forgets it")
+    print(f"This machine joined as node {node!r} after {progress.total_s():.1f} s.")
+    print(f"    {own_name()} status{which}    # show its processes")
+    print(f"    {own_name()} down{which}    # leave the cluster; then run `kubectl delete node {node}`")
 
 
 def _node_name(asked: str) -> str:
@@ -122,7 +122,9 @@ def _node_name(asked: str) -> str:
     try:
         return check_name(found)
     except ValueError:
-        raise ValueError(f"this machine's name, {found!r}, cannot be a node's; give one with --node-name") from None
+        raise ValueError(
+            f"this machine's hostname, {found!r}, is not a valid node name; pass one with --node-name"
+        ) from None
 
 
 def _in_cloud(node: NodeConfig, cloud: str, url: str) -> NodeConfig:
@@ -182,7 +184,7 @@ def _follows(layout: Layout, server: tuple[str, int], token: JoinToken, progress
     processes.wait(layout, config, progress)
     if has_moved:
         address = info.server.removeprefix("https://")
-        print(f"Node {node!r} finds its cluster at {address} now; all else is as it was.")
+        print(f"Node {node!r} now connects to its cluster at {address}; nothing else changed.")
     else:
         _say_joined(layout.name, node, progress)
     return True
@@ -199,11 +201,13 @@ def _make_room(layout: Layout, progress: Progress) -> None:
         cleanup.remove_leftovers(layout, progress.step)
         return
     if existing.has_control_plane:
-        raise ValueError(f"this machine has a control plane called {layout.name!r}; give the node another --name")
-    start_it = "" if launch.is_running(layout) else f" `argosy up{which}` starts it;"
+        raise ValueError(
+            f"this machine has a control plane called {layout.name!r}; choose another --name for the node"
+        )
+    start_it = "" if launch.is_running(layout) else f" run `argosy up{which}` to start it;"
     raise ValueError(
-        f"this machine has joined already, as node {existing.nodes[0].name};{start_it} "
-        f"`argosy down{which}` makes it leave"
+        f"this machine has already joined, as node {existing.nodes[0].name};{start_it} run `argosy down{which}` to "
+        "leave"
     )
 
 

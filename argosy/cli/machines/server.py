@@ -91,15 +91,17 @@ def server(options: Options) -> None:
         return
     with transitions.changing(layout, unfinished.STARTS) as change:
         config = _start(layout, options, progress, change)
-    print(f"Cluster {name!r} has its control plane on this machine. On each machine that is to be a node:")
+    print(f"The control plane of cluster {name!r} runs on this machine. To add a node, run this on it:")
     print(f"    {join_command(config, make(layout, config))}")
-    print(f"The token ends after a day; `argosy token create{which(name)}` makes another.")
+    print(f"The token expires in a day; run `argosy token create{which(name)}` to create another.")
     for flag in config.flags.get("autoscaler", ()):
         key, _, cloud = flag.partition("=")
         if key == "--cloud-provider" and cloud in CLOUDS:
-            print(f"`argosy token create --start-script {cloud}{which(name)}` prints the cloud's start script.")
+            print(
+                f"Run `argosy token create --start-script {cloud}{which(name)}` to print the cloud's startup script."
+            )
     if config.endpoint is not None:
-        print(f"`argosy token create --server{which(name)}` says how a machine becomes a further control plane.")
+        print(f"Run `argosy token create --server{which(name)}` to see how to add another control plane.")
 
 
 def _start(layout: Layout, options: Options, progress: Progress, change: Change) -> ClusterConfig:
@@ -153,7 +155,10 @@ def _start(layout: Layout, options: Options, progress: Progress, change: Change)
     processes.start(layout, config, progress, plan.etcd_files)
     processes.wait(layout, config, progress)
     if is_opened:
-        print("Note: nodes that have joined know this machine alone, until the line below is typed on them, too.")
+        print(
+            "Note: nodes that already joined connect only to this machine until you run the command below on "
+            "them too."
+        )
     return config
 
 
@@ -165,7 +170,7 @@ def _join(layout: Layout, options: Options, progress: Progress) -> None:
 
     if not options.join or not options.token:
         making = f"`argosy token create --server{which(layout.name)}` on a control plane"
-        raise ValueError(f"--join and --token belong together: {making} prints both")
+        raise ValueError(f"--join and --token must be used together: run {making} to print both")
     for item in fields(Options):
         is_own = item.name in (
             "name",
@@ -178,7 +183,9 @@ def _join(layout: Layout, options: Options, progress: Progress) -> None:
             "ignore_firewall",
         )
         if not is_own and getattr(options, item.name) != item.default:
-            raise ValueError(f"--{item.name.replace('_', '-')}: with --join that is as the cluster has it")
+            raise ValueError(
+                f"--{item.name.replace('_', '-')} cannot be combined with --join, which takes it from the cluster"
+            )
     wanted = further_plane.Wanted(
         bootstrap.parse_server(options.join),
         server_tokens.parse(options.token),
@@ -200,7 +207,7 @@ def _new_config(
     external = tuple(url for url in etcd_servers.split(",") if url)
     flag_values.check_stores(stores, external)
     if not 0 < port < 65_535:
-        raise ValueError(f"--port {port}: between 1 and 65534, as the port after it is taken too")
+        raise ValueError(f"--port {port}: must be between 1 and 65534, because the next port is used too")
     config = ClusterConfig(
         name,
         stores=0 if external else stores,
@@ -222,26 +229,26 @@ def _check_same(existing: ClusterConfig, options: Options) -> None:
     its_flag = which(existing.name)
     if existing.is_on_lan:
         raise ValueError(
-            f"`argosy up{its_flag}` made a cluster {existing.name!r} on this machine; {anew(existing.name)}"
+            f"cluster {existing.name!r} was created on this machine by `argosy up{its_flag}`; {anew(existing.name)}"
         )
     if not existing.has_control_plane:
         raise ValueError(
-            f"this machine is node {existing.nodes[0].name} of a cluster that it calls {existing.name!r}; "
-            f"another --name makes a new one, and `argosy down{its_flag}` makes it leave that one"
+            f"this machine is already node {existing.nodes[0].name} of cluster {existing.name!r}; use another "
+            f"--name to create a new cluster, or run `argosy down{its_flag}` to leave that one"
         )
     flag_values.refuse_others(existing, address_ranges.asked_of(existing, options.ip_family))
     others = [part for part in options.advertise_address.lower().split(",") if part.strip() not in existing.addresses]
     asked_and_there = {
         "advertise-address": (options.advertise_address if any(others) else None, ",".join(existing.addresses)),
-        "etcd-servers": (options.etcd_servers.strip(",") or None, ",".join(existing.etcd_servers) or "of its own"),
+        "etcd-servers": (options.etcd_servers.strip(",") or None, ",".join(existing.etcd_servers) or "(built-in)"),
         "stores": (options.stores, existing.stores),
         "port": (options.port, existing.port),
     }
     for key, (value, there) in asked_and_there.items():
         if value is not None and value != there:
-            change = f"`argosy store add|remove{its_flag}` changes it"
-            how = change if key == "stores" else f"`argosy down{its_flag}` deletes it with all its data"
+            change = f"run `argosy store add|remove{its_flag}` to change it"
+            how = change if key == "stores" else f"run `argosy down{its_flag}` to delete it with all its data"
             raise ValueError(
-                f"cluster {existing.name!r} is there with --{key} {there}, not {value}; {how}, "
-                "and another --name makes a new one"
+                f"cluster {existing.name!r} already exists with --{key} {there}, not {value}; {how}, or use another "
+                "--name to create a new one"
             )

@@ -69,10 +69,12 @@ def url(
     layout = Layout(name)
     config = launch.current(layout)
     if config.api_only:
-        raise ValueError(f"cluster {name!r} is an API only (`up --api-only`): it has no pods that answer")
+        raise ValueError(f"cluster {name!r} is API-only (`up --api-only`), so it has no pods to connect to")
     preflight.check_root()
     if not config.has_control_plane:
-        raise ValueError(f"this machine is a node of cluster {name!r}: ask on the one that runs `argosy server`")
+        raise ValueError(
+            f"this machine is only a node of cluster {name!r}; run this on the machine that runs `argosy server`"
+        )
     found = asyncio.run(service_urls.find(layout, config, service, namespace, https))
     carried = [item for item in found if isinstance(item, service_urls.Carried)]
     if carried:
@@ -94,7 +96,7 @@ def _show(urls: Sequence[Url], as_json: bool) -> None:
         print(item.url, flush=True)
     for item in urls:
         if item.hint:
-            print(f"or by its own name: {item.hint}", file=sys.stderr)
+            print(f"or by hostname: {item.hint}", file=sys.stderr)
 
 
 def _carry(layout: Layout, config: ClusterConfig, found: Sequence[Url | Carried], as_json: bool) -> None:
@@ -119,7 +121,7 @@ def _carry(layout: Layout, config: ClusterConfig, found: Sequence[Url | Carried]
         urls.append(service_urls.Url(item.name, f"{item.scheme}://{LOOPBACK}:{sock.getsockname()[1]}"))
         sockets[sock.detach()] = item.target
     _show(urls, as_json)
-    print("They answer until you press Ctrl-C.", file=sys.stderr)
+    print("Forwarding until you press Ctrl-C.", file=sys.stderr)
     if path:
         # The listeners stay in the host's network namespace, while new connections start from the node's.
         with open(path, "rb") as file:
@@ -142,7 +144,7 @@ def install(name: NameOption = DEFAULT_NAME) -> None:
     layout = Layout(name)
     launch.current(layout)
     unfinished.check(layout, unfinished.FINISHED_BY_UP)  # The unit runs `up`.
-    with Progress().step(f"systemd keeps cluster {name!r}"):
+    with Progress().step(f"systemd manages cluster {name!r}"):
         path = systemd.install(layout, places.kubeconfig(os.environ))
     print(f"Its unit is {path}.")
 
@@ -158,4 +160,4 @@ def remove(name: NameOption = DEFAULT_NAME) -> None:
 
     preflight.check_root()
     removed = systemd.remove(Layout(name))
-    print(f"systemd does not start cluster {name!r} {'any more' if removed else 'anyway'}.")
+    print(f"systemd does not start cluster {name!r}{' any more' if removed else '; there was no unit to remove'}.")

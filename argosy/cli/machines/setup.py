@@ -55,16 +55,16 @@ def setup(
     if dry_run:
         return
     if os.geteuid() != 0:
-        raise PermissionError("that needs root: run it with sudo")
+        raise PermissionError("installing needs root: run it with sudo")
     if not yes and not _agrees():
-        raise ValueError("nothing is changed")
+        raise ValueError("cancelled; nothing was changed")
     sys.stdout.flush()
     if names:
         installation.install(names)
     if copied is not None:
         kubectl.install(copied)
     _check_host()
-    print(f"Everything is there; `{own_name()} up` starts a cluster.")
+    print(f"Everything is installed. Run `{own_name()} up` to start a cluster.")
 
 
 def _check_host() -> None:
@@ -89,7 +89,7 @@ def _kubectl_to_copy() -> Kubectl | None:
     is_own = found is not None and found.path == kubectl.TARGET
     if not is_own and (own := kubectl.own()) is not None:
         return own
-    print(f"{kubectl.INSTRUCTIONS} has it.")
+    print(f"To install it, see {kubectl.INSTRUCTIONS}")
     return None
 
 
@@ -98,17 +98,17 @@ def _by_hand(names: Collection[str], distribution: Distribution) -> str:
     from argosy.deploy.machine import packages
 
     if not distribution.family:
-        return f"Nobody has tried Argosy on {distribution.name}. On Debian the packages are: {' '.join(names)}"
+        return f"Argosy is untested on {distribution.name}. On Debian the packages are: {' '.join(names)}"
     return (
-        f"Nobody has tried Argosy on {distribution.name}. This should install what it needs; then run this again:\n"
-        f"    {packages.command(names, distribution.family)}"
+        f"Argosy is untested on {distribution.name}. This should install what it needs; then run this again:\n    "
+        f"{packages.command(names, distribution.family)}"
     )
 
 
 def _agrees() -> bool:
     """Ask for confirmation, with yes as the default. Raises ValueError if stdin is at its end."""
     try:
-        return input("Go on? [Y/n] ").strip().lower() in ("", "y", "yes")
+        return input("Continue? [Y/n] ").strip().lower() in ("", "y", "yes")
     except EOFError:
         print()
-        raise ValueError("nobody is there to ask: --yes goes on without") from None
+        raise ValueError("cannot ask for confirmation because there is no input; pass --yes to continue") from None

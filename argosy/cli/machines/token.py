@@ -66,7 +66,7 @@ def create(
     if start_script:
         instance_metadata.check(start_script, metadata_url or instance_metadata.URL)
         if server:
-            raise ValueError("--start-script makes nodes, and --server a control plane: give one of them")
+            raise ValueError("--start-script (for nodes) cannot be combined with --server (for a control plane)")
     elif install_from or metadata_url or labels or taints:
         raise ValueError("--install-from, --metadata-url, --node-label and --node-taint need --start-script")
     layout, config = _server(name)
@@ -187,8 +187,8 @@ def _make_for_servers(layout: Layout, config: ClusterConfig, ttl_s: float, descr
 
     if config.endpoint is None:
         raise ValueError(
-            "--server: several control planes need one address first: "
-            f"`argosy server{which(config.name)} --virtual-ip ADDRESS`, or `--endpoint HOST` for a load balancer"
+            f"--server: several control planes need a shared endpoint; first run `argosy server{which(config.name)} "
+            "--virtual-ip ADDRESS`, or use `--endpoint HOST` for a load balancer"
         )
     bundle = handover.pack(layout, config)
 
@@ -213,9 +213,12 @@ def _server(name: str) -> tuple[Layout, ClusterConfig]:
     layout = Layout(name)
     config = launch.current(layout)
     if config.is_on_lan or config.api_only:
-        raise ValueError(f"cluster {name!r} is within this machine: machines join one that `argosy server` started")
+        raise ValueError(
+            f"cluster {name!r} is local to this machine; machines can only join a cluster that `argosy server` "
+            "started"
+        )
     if not config.has_control_plane:
-        raise ValueError(f"this machine is a node of {name!r}: tokens are made on the machine of the control plane")
+        raise ValueError(f"this machine is only a node of {name!r}; manage tokens on the control plane's machine")
     unfinished.check(layout, ("node remove", *unfinished.STORE, *unfinished.ADDONS))
     return layout, config
 
@@ -226,7 +229,7 @@ def _seconds(ttl: str) -> float:
 
     seconds = durations.parse_go(ttl)
     if seconds < 0:
-        raise ValueError(f"--ttl {ttl}: a token cannot end before it begins")
+        raise ValueError(f"--ttl {ttl}: must not be negative")
     return seconds
 
 
@@ -234,5 +237,5 @@ def _time_left(expires_s: float | None, now_s: float) -> str:
     from argosy.objects import durations
 
     if expires_s is None:
-        return "for ever"
+        return "forever"
     return "expired" if expires_s <= now_s else durations.human(expires_s - now_s)

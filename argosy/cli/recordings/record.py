@@ -43,9 +43,9 @@ def start(
         is_begun = recording.start(layout, limit_bytes) or is_resumed
     if not is_begun:
         raise ValueError(
-            f"cluster {name!r} is being recorded already; `{own_name()} record stop{which(name)}` ends that"
+            f"cluster {name!r} is already being recorded; run `{own_name()} record stop{which(name)}` to stop"
         )
-    print(f"Cluster {name!r} is being recorded. `{own_name()} record save FILE{which(name)}` writes what there is.")
+    print(f"Cluster {name!r} is being recorded. Run `{own_name()} record save FILE{which(name)}` to save it.")
 
 
 def stop(name: NameOption = DEFAULT_NAME) -> None:
@@ -60,7 +60,7 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
     was_on = recording.stop(Layout(name))
     unfinished.discard(Layout(name), ["record start"])
     if was_on:
-        print(f"The recording has ended. `{own_name()} record save FILE{which(name)}` writes it.")
+        print(f"Recording stopped. Run `{own_name()} record save FILE{which(name)}` to save it.")
     else:
         print(f"Cluster {name!r} is not being recorded.")
 
@@ -80,10 +80,10 @@ def save(
     from argosy.files import atomic_file
 
     if os.path.lexists(file):
-        raise ValueError(f"{file} is there already: give another name")
+        raise ValueError(f"{file} already exists; choose another name")
     # The temporary name keeps the final suffix, which decides whether the file is compressed.
     partial = os.path.join(os.path.dirname(file), f".partial-{os.path.basename(file)}")
     with atomic_file.renamed(partial, file):
         recording.save(Layout(name), partial)
         export.give(partial, os.environ)
-    print(f"{file} is written. `{own_name()} recording show {shlex.quote(file)}` tells what is in it.")
+    print(f"Wrote {file}. Run `{own_name()} recording show {shlex.quote(file)}` to see a summary.")

@@ -15,13 +15,13 @@ if TYPE_CHECKING:
 
 _SPACES: Final = ("-n", "-A")
 VERBS: Final = {
-    "": ("summary", ()),
-    "get": ("get", ("--at", "-o", "-l", *_SPACES)),
-    "events": ("events", ("--at", "-o", *_SPACES)),
-    "logs": ("logs", ("--at", "-n", "-c", "-p")),
-    "why": ("explain", ("--at", *_SPACES)),
-    "changes": ("changes", ("--from", "--to", *_SPACES)),
-    "diff": ("diff", ("--from", "--to", *_SPACES)),
+    "": ("print_summary", ()),
+    "get": ("print_objects", ("--at", "-o", "-l", *_SPACES)),
+    "events": ("print_events", ("--at", "-o", *_SPACES)),
+    "logs": ("print_logs", ("--at", "-n", "-c", "-p")),
+    "why": ("print_explanations", ("--at", *_SPACES)),
+    "changes": ("print_changes", ("--from", "--to", *_SPACES)),
+    "diff": ("print_diff", ("--from", "--to", *_SPACES)),
 }
 """Maps each verb to its function in `views` and the flags that it accepts."""
 ROUNDING_S: Final = 0.0005
@@ -74,13 +74,15 @@ def show(
 
     verb, *rest = words or [""]
     if verb not in VERBS:
-        raise ValueError(f"{verb}: a recording is asked with {', '.join(filter(None, VERBS))}")
+        raise ValueError(f"{verb}: unknown query; expected one of {', '.join(filter(None, VERBS))}")
     view, takes = VERBS[verb]
     given = {"--at": at, "--from": from_, "--to": to, "-n": namespace, "-A": all_namespaces}
     for flag, value in {**given, "-o": output, "-l": selector, "-c": container, "-p": previous}.items():
         if value and flag not in takes:
             verbs = [name for name, (_, flags) in VERBS.items() if flag in flags]
-            raise ValueError(f"{flag} goes with {', '.join(verbs)}" + (f", not with {verb}" if verb else ""))
+            raise ValueError(
+                f"{flag} can only be used with {', '.join(verbs)}" + (f", not with {verb}" if verb else "")
+            )
     history = History(read(file))
     at_s = _moment(history, at or to, "--at" if at else "--to") if at or to else history.end_s
     from_s = _moment(history, from_, "--from") if from_ else history.start_s
@@ -102,7 +104,7 @@ def _moment(history: History, text: str, flag: str) -> float:
     offset_s = float(text) if re.fullmatch(r"-?\d+(\.\d+)?", text) else seconds(text, flag)
     length_s = history.end_s - history.start_s
     if abs(offset_s) > length_s + ROUNDING_S:
-        raise ValueError(f"{flag} {text}: the recording lasts {length_s:.3f}s")
+        raise ValueError(f"{flag} {text}: the recording is only {length_s:.3f}s long")
     t = (history.end_s if offset_s < 0 else history.start_s) + offset_s
     return t + ROUNDING_S if offset_s else t
 

@@ -93,4 +93,4 @@ def _named(word: str, among: Sequence[Kind]) -> list[Kind]:
     if members := [kind for kind in among if word.lower() in kind.categories]:
         return members
     near = difflib.get_close_matches(name, [kind.plural for kind in among], n=1)
-    raise ValueError(f"the recording has no resource type {word!r}" + (f"; is {near[0]} meant?" if near else ""))
+    raise ValueError(f"the recording has no resource type {word!r}" + (f"; did you mean {near[0]}?" if near else ""))

@@ -49,14 +49,14 @@ def ui(
     from argosy.ui.feed import Feed
 
     if recording and getattr(context.get_parameter_source("name"), "name", "") == "COMMANDLINE":
-        raise ValueError("either a recording or --name, for a running cluster")
+        raise ValueError("a recording cannot be combined with --name, which selects a running cluster")
     if html:
         if port:
-            raise ValueError("either --html or --port: a file needs no server")
+            raise ValueError("--html cannot be combined with --port: a file needs no server")
         if not recording:
-            raise ValueError("--html needs a recording: `argosy record save FILE` writes one")
+            raise ValueError("--html needs a recording: run `argosy record save FILE` to create one")
         if os.path.exists(html) and os.path.samefile(html, recording):
-            raise ValueError(f"--html {html} is the recording itself: name another file")
+            raise ValueError(f"--html {html} is the recording itself: choose another file")
         _write_html(recording, html)
         print(f"Wrote {html}.")
         return
@@ -71,7 +71,7 @@ def ui(
         tempfile.TemporaryDirectory(prefix="argosy-ui-") as folder,
         contextlib.suppress(KeyboardInterrupt),
     ):
-        print(f"{recording or f'Cluster {name}'} is at {server.url}\nCtrl-C ends it.", flush=True)
+        print(f"{recording or f'Cluster {name}'} is at {server.url}\nPress Ctrl-C to stop.", flush=True)
         if browser:
             _open_browser(server.url, Path(folder))
         server.serve_forever()
@@ -128,7 +128,7 @@ def _listen(port: int, feed: Feed, actions: Actions | None) -> Server:
     except OSError as error:
         if error.errno not in (errno.EADDRINUSE, errno.EACCES):
             raise
-        raise ValueError(f"--port {port}: {error.strerror}; without --port a free one is taken") from None
+        raise ValueError(f"--port {port}: {error.strerror}; omit --port to use a free one") from None
 
 
 def _open_browser(url: str, folder: Path) -> None:

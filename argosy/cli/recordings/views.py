@@ -83,13 +83,13 @@ def _author(line: Line) -> str:
     return f"{user} ({manager})" if manager != "unknown" else user or "<unknown>"
 
 
-def summary(asked: Question) -> None:
+def print_summary(asked: Question) -> None:
     history = asked.history
     first, counts = history.lines[0], Counter(line["type"] for line in history.lines)
     title = f"{first['title']}, " if first.get("title") else ""
-    length = asked.since_start(history.end_s) + ("" if counts["end"] else ", and cut off there")
+    length = asked.since_start(history.end_s) + ("" if counts["end"] else ", and truncated there")
     print(plain(f"{title}cluster {first.get('cluster')}: from {rfc3339(history.start_s)} for {length}"))
-    print(f"{counts['change']} changes of objects, {counts['refusal']} refusals, {counts['log']} lines of logs")
+    print(f"{counts['change']} object changes, {counts['refusal']} rejected requests, {counts['log']} log lines")
     rows = [(asked.since_start(line["t"]), told) for line in history.lines if (told := _milestone(line))]
     if rows:
         _table([("TIME", "WHAT"), *rows])
@@ -110,11 +110,11 @@ def _milestone(line: Line) -> str:
     return ""
 
 
-def get(asked: Question) -> None:
+def print_objects(asked: Question) -> None:
     if not asked.words:
         raise ValueError("get needs a resource type, such as `get pods`")
     if asked.output not in ("", *OUTPUTS):
-        raise ValueError(f"-o {asked.output}: {', '.join(OUTPUTS)} are supported")
+        raise ValueError(f"-o {asked.output}: must be one of {', '.join(OUTPUTS)}")
     choices = asked.choices()
     found = [(choice.kind, objects) for choice in choices if (objects := _objects(asked, choice))]
     items = [obj for _, objects in found for obj in objects]
@@ -153,7 +153,7 @@ def _not_there(asked: Question, choice: Choice, name: str) -> str:
     if not lines:
         return f"{said}, nor at any other time" + (f" in {asked.one_namespace}" if choice.kind.namespaced else "")
     until = f" to {asked.since_start(lines[-1]['t'])}" if lines[-1].get("op") == "delete" else " on"
-    return f"{said}; it is there from {asked.since_start(lines[0]['t'])}{until}: choose a moment with --at"
+    return f"{said}; it exists from {asked.since_start(lines[0]['t'])}{until}: choose a time with --at"
 
 
 def _rows(asked: Question, kind: Kind, objects: Sequence[JsonObject], prefix: str) -> Iterator[Sequence[object]]:
@@ -170,7 +170,7 @@ def _cell(value: object) -> object:
     return str(value).lower() if isinstance(value, bool) else value
 
 
-def events(asked: Question) -> None:
+def print_events(asked: Question) -> None:
     """Print the Events, oldest first: all of them, or those about the named objects."""
     among = resources.known(asked.history, asked.at_s)
     (all_events,) = resources.choose(["events"], among)
@@ -180,7 +180,7 @@ def events(asked: Question) -> None:
         found = [event for event in found if any(_is_about(event, choice) for choice in choices)]
     found.sort(key=lambda event: (seconds(event_time(event)), int(meta.resource_version(event))))
     if asked.output not in ("", "wide"):
-        raise ValueError(f"-o {asked.output}: events takes wide; `get events` takes {', '.join(OUTPUTS)}")
+        raise ValueError(f"-o {asked.output}: events supports only wide; `get events` supports {', '.join(OUTPUTS)}")
     if found:
         _table(_rows(asked, all_events.kind, found, ""))
     else:
@@ -192,13 +192,13 @@ def _is_about(event: JsonObject, choice: Choice) -> bool:
     return about.get("kind") == choice.kind.kind and (not choice.names or about.get("name") in choice.names)
 
 
-def changes(asked: Question) -> None:
+def print_changes(asked: Question) -> None:
     """Print the changes and the rejected requests in the time range."""
     wants, rows = asked.wants(), []
     for line in asked.history.between(asked.from_s, asked.at_s):
         if line["type"] in ("change", "refusal") and wants(line["key"]):
             part = f" {line['subresource']}" if line.get("subresource") else ""
-            what = f"{_OPS[line['op']]}{part}" if "op" in line else f"refused {line['verb']}{part}"
+            what = f"{_OPS[line['op']]}{part}" if "op" in line else f"rejected {line['verb']}{part}"
             row = line.get("rev"), line["key"].rstrip("/"), what, _author(line), line.get("message")
             rows.append((asked.since_start(line["t"]), *row))
     if rows:
@@ -208,7 +208,7 @@ def changes(asked: Question) -> None:
         print("Nothing changed.", file=sys.stderr)
 
 
-def diff(asked: Question) -> None:
+def print_diff(asked: Question) -> None:
     """Print a unified YAML diff for each changed object, and name the objects that were created or deleted."""
     wants, history = asked.wants(), asked.history
     authors: dict[str, dict[str, None]] = {}
@@ -226,14 +226,14 @@ def diff(asked: Question) -> None:
         print("Nothing changed.", file=sys.stderr)
 
 
-def logs(asked: Question) -> None:
+def print_logs(asked: Question) -> None:
     """Print a container's log, even if its pod had been deleted by the requested time."""
     if len(asked.words) != 1 or not asked.one_namespace:
-        raise ValueError("logs needs one pod, such as `logs web-0`, of one namespace")
+        raise ValueError("logs needs one pod in one namespace, such as `logs web-0`")
     words = asked.words if "/" in asked.words[0] else ["pods", *asked.words]
     (choice, *_), history = resources.choose(words, resources.known(asked.history, asked.at_s)), asked.history
     if choice.resource != "pods":
-        raise ValueError(f"{words[0]}: logs takes a pod; `get pods` lists them")
+        raise ValueError(f"{words[0]}: logs needs a pod; use `get pods` to list them")
     key = choice.key(asked.one_namespace, choice.names[0])
     moments = (line["t"] for line in reversed(history.lines_of(key)) if line["t"] <= asked.at_s)
     pod = next(filter(None, (history.object(key, moment) for moment in moments)), None)
@@ -241,12 +241,12 @@ def logs(asked: Question) -> None:
         raise ValueError(_not_there(asked, choice, choice.names[0]))
     container = asked.container or meta.spec(pod)["containers"][0]["name"]
     if container not in containers(pod):
-        raise ValueError(f"the pod has no container {container!r}, but {', '.join(containers(pod))}")
+        raise ValueError(f"the pod has no container {container!r}; choose from {', '.join(containers(pod))}")
     lines = history.log(pod, container, asked.at_s, previous=asked.previous)
     _say(f"{asked.since_start(line['t'])} {line['text']}" for line in lines)
 
 
-def explain(asked: Question) -> None:
+def print_explanations(asked: Question) -> None:
     """Explain the named objects, or everything that is unhealthy."""
     snapshot, told = asked.history.snapshot(asked.at_s), []
     if not asked.words:

@@ -54,7 +54,7 @@ def await_running(layout: Layout, config: ClusterConfig, *, is_resumed: bool) ->
     """Report that the cluster is running. After an interrupted start, first wait until it is ready or raise NotUp."""
     if is_resumed:
         _await_ready(layout, config)
-    print(f"Cluster {layout.name!r} runs.")
+    print(f"Cluster {layout.name!r} is running.")
 
 
 def start(layout: Layout, config: ClusterConfig, new: Options | None, default_port: int) -> None:
@@ -72,7 +72,7 @@ def start(layout: Layout, config: ClusterConfig, new: Options | None, default_po
                 config = launch.reserve_port(config, layout, new.port, default_port)
             starting.prepare(config)
             user_kubeconfigs.publish(os.environ, layout, f"https://127.0.0.1:{config.port}")
-        with progress.step("the API server answers"):
+        with progress.step("the API server is ready"):
             starting.finish()
         if config.hollow_nodes:
             with progress.step(f"{config.hollow_nodes} hollow nodes are Ready"):
@@ -126,9 +126,7 @@ def _check_flags(options: Options) -> None:
     for item in fields(options):
         if item.name not in TAKEN and getattr(options, item.name) != item.default:
             flag = "--" + item.name.replace("_", "-")
-            raise ValueError(
-                f"{flag} is for a cluster with nodes, and --api-only is one without: leave one of them out"
-            )
+            raise ValueError(f"{flag} needs a cluster with nodes, so it cannot be combined with --api-only")
 
 
 def _new_config(options: Options, ranges: Mapping[str, Any]) -> ClusterConfig:
@@ -140,7 +138,7 @@ def _new_config(options: Options, ranges: Mapping[str, Any]) -> ClusterConfig:
     _check_flags(options)
     hollow_nodes = options.hollow_nodes or 0
     if not 0 <= hollow_nodes <= MAX_HOLLOW_NODES:
-        raise ValueError(f"--hollow-nodes {hollow_nodes}: between 0 and {MAX_HOLLOW_NODES}")
+        raise ValueError(f"--hollow-nodes {hollow_nodes}: must be between 0 and {MAX_HOLLOW_NODES}")
     config = ClusterConfig(
         options.name,
         stores=1,

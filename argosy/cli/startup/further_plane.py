@@ -59,14 +59,14 @@ def join(layout: Layout, wanted: Wanted, progress: Progress) -> None:
         elif not config.store_peers or not resume.is_joining(layout, f"{layout.pki}/ca.crt", wanted.token.token):
             its_flag = which(layout.name)
             raise ValueError(
-                f"this machine has a cluster {layout.name!r}: `argosy start{its_flag}` starts it, "
-                f"`argosy down{its_flag}` removes it, and another --name is for a control plane beside it"
+                f"this machine already has a cluster {layout.name!r}: run `argosy start{its_flag}` to start it or "
+                f"`argosy down{its_flag}` to remove it, or use another --name to run a second control plane"
             )
         change.begin("server")
         _start(layout, config, progress)
         count = len(planes.current(layout, config))
-    print(f"This machine is a control plane after {progress.total_s():.1f} s.")
-    print(f"The cluster has {store_members.tolerance(count)}.")
+    print(f"This machine joined as a control plane after {progress.total_s():.1f} s.")
+    print(f"etcd now has {store_members.tolerance(count)}.")
 
 
 def _new_plane(layout: Layout, wanted: Wanted, progress: Progress) -> ClusterConfig:
@@ -75,7 +75,7 @@ def _new_plane(layout: Layout, wanted: Wanted, progress: Progress) -> ClusterCon
     preflight.check_server()
     addresses = own_addresses.known(wanted.address, "--advertise-address", towards=host)
     cleanup.remove_leftovers(layout, progress.step)
-    with progress.step(f"{host_port(host, port)} hands over the cluster's keys"):
+    with progress.step(f"the cluster's keys are fetched from {host_port(host, port)}"):
         bundle = asyncio.run(bootstrap.ask_bundle(StreamHttp(), wanted.server, wanted.token))
     try:
         return _configuration(layout, bundle, addresses, wanted)
@@ -102,7 +102,7 @@ def _start(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
     """Start the control plane, and roll back on failure. After Ctrl-C, `argosy up` or `argosy down` takes over."""
     try:
         launch.prepare(config, layout)
-        with progress.step(f"the store expects {topology_of(layout, config).stores[0].name}"):
+        with progress.step(f"{topology_of(layout, config).stores[0].name} is registered with etcd"):
             planes.announce(layout, config)
         processes.start(layout, config, progress, is_changed=True)
         processes.wait(layout, config, progress)

@@ -28,7 +28,7 @@ def read_again(config: ClusterConfig) -> Sequence[Manifest]:
     """Read the manifests of an earlier `up`. A path that no longer exists is skipped with a note."""
     for path in config.manifests:
         if not os.path.exists(path):
-            print(f"Note: {path}, whose objects were to be applied, is not there any more.")
+            print(f"Note: the manifests at {path} no longer exist, so they are not applied.")
     return read([path for path in config.manifests if os.path.exists(path)])
 
 
@@ -50,5 +50,5 @@ def apply(layout: Layout, config: ClusterConfig, found: Sequence[Manifest], prog
         finally:
             await api.close()
 
-    with progress.step(f"{len(found)} objects of manifests are applied"):
+    with progress.step(f"{len(found)} objects from manifests are applied"):
         asyncio.run(run())

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 def awaited(config: ClusterConfig) -> str:
     """Return the node state that startup waits for, as worded in progress messages."""
-    return "Ready" if config.has_own_cni else "there for a network plug-in"
+    return "Ready" if config.has_own_cni else "waiting for a CNI plugin"
 
 
 def say_what_is_left(config: ClusterConfig) -> None:
@@ -25,7 +25,7 @@ def say_what_is_left(config: ClusterConfig) -> None:
     from argosy.pod_network import other_cni
 
     if not config.has_own_cni:
-        print(f"Nodes are Ready once a network plug-in runs on them. Pods' range is {config.cluster_cidr}.")
+        print(f"Nodes become Ready once a CNI plugin runs on them. The pod CIDR is {config.cluster_cidr}.")
         print("    kubectl apply -f MANIFEST    # flannel's, Calico's, Cilium's, or your own")
         print(f"    {own_name()} why{which(config.name)}    # what is still missing")
         for name in other_cni.kernel_lacks():
@@ -36,4 +36,4 @@ def say_what_is_left(config: ClusterConfig) -> None:
     if config.proxy_mode == "none":
         places = topology_of(Layout(config.name), config).control
         where = f": give yours the API server's own address, {places[0].ip}, port {places[0].port}" if places else ""
-        print(f"Note: no Service answers before a proxy runs, not even `kubernetes`{where}.")
+        print(f"Note: no Service works until a proxy runs, not even `kubernetes`{where}.")

@@ -66,7 +66,7 @@ def start(
     elif is_changed:
         from argosy.deploy.lifecycle import registry_update
 
-        with progress.step("what changed is applied"):
+        with progress.step("the changes are applied"):
             launch.reload(config, layout)
             registry_update.renew(layout, config)
     if config.nodes or config.node_groups:
@@ -85,10 +85,10 @@ def api_url(config: ClusterConfig) -> str:
 def _parts(config: ClusterConfig) -> str:
     """Describe the components that start, for the progress message."""
     if not config.has_control_plane:
-        return "the node's container runtime, agent and proxy"
+        return "the node's container runtime, kubelet and proxy"
     if config.is_on_lan:
-        return "network, store, control plane and nodes"
-    return "store and control plane"
+        return "network, etcd, control plane and nodes"
+    return "etcd and control plane"
 
 
 def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float = READY_TIMEOUT_S) -> None:
@@ -110,7 +110,7 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: flo
         from argosy.deploy.lifecycle.store import planes
 
         is_new = not config.members_of_store[0].serves
-        with progress.step("its store member has all data") if is_new else contextlib.nullcontext():
+        with progress.step("its etcd member has caught up") if is_new else contextlib.nullcontext():
             planes.settle(layout, config)
     failed = threading.Event()
     with ThreadPoolExecutor(max_workers=1) as pool:
@@ -146,12 +146,12 @@ def _await_endpoint(layout: Layout, endpoint: Endpoint, progress: Progress) -> N
         return all(netns.accepts("", endpoint.host, port) for port in (endpoint.port, endpoint.port + 1))
 
     if endpoint.is_virtual:
-        with progress.step(f"{endpoint} answers"):
+        with progress.step(f"{endpoint} is reachable"):
             if not wait_until(answers, time_limits.step_s(launch.WELL_S), launch.FRUGAL_POLL_S):
                 logs = f"`argosy logs failover-1{which(layout.name)}`"
-                raise launch.LaunchError(f"nobody answers at {endpoint}; {logs} may say why")
+                raise launch.LaunchError(f"{endpoint} is not reachable; see {logs} for the reason")
     elif not answers():
-        print(f"Note: {endpoint} and the port after it are to lead to the control planes, and do not yet.")
+        print(f"Note: {endpoint} and the next port must forward to the control planes, but do not yet.")
 
 
 async def _wait_supervised(
@@ -188,7 +188,7 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
     api = bring_up.client(layout, config)
     try:
         if config.has_control_plane:
-            with progress.step("the API server answers"):
+            with progress.step("the API server is ready"):
                 await bring_up.wait_api(api, layout.api_sockets(config.apiservers), ready_s)
             await bring_up.ensure_objects(api, layout, config)
         if names:
@@ -214,7 +214,10 @@ async def wait_pods(api: Client, layout: Layout, names: Sequence[str]) -> None:
 
     if late := await node_boots.wait_pods(api, layout, names):
         shown = ", ".join(late[:3]) + (" and others" if late[3:] else "")
-        print(f"Note: not running again yet: {shown}. `argosy why -A{which(layout.name)}` shows the reason.")
+        print(
+            f"Note: these pods are not running again yet: {shown}. Run `argosy why -A{which(layout.name)}` to "
+            "see why."
+        )
 
 
 def _own_nodes(config: ClusterConfig) -> list[str]:

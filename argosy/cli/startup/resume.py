@@ -46,7 +46,7 @@ class Plan:
 
 
 def begin(layout: Layout, change: unfinished.Change, command: str, plan: Plan) -> Plan:
-    """Record that a cluster start has begun, and return `plan` plus any steps that an interrupted start left undone."""
+    """Record that a cluster start has begun, and return `plan` plus the steps that an interrupted start left."""
     plan = replace(plan, files={key: os.path.abspath(path) for key, path in plan.files.items() if path})
     unset = asdict(Plan())
     for record in unfinished.left(layout, unfinished.STARTS):

@@ -64,13 +64,13 @@ class Reader:
             self.about = self._read_about()
             self._members = {item.name: item for item in self._tar.getmembers()}
             if END not in self._members or (self._members[END].size and not has_checksum):
-                raise BackupError(f"{path} is cut short or is damaged; use another copy or an earlier backup")
+                raise BackupError(f"{path} is truncated or damaged; use another copy or an earlier backup")
         except msgspec.DecodeError as error:
             self.close()
             raise BackupError(f"{path}: {ABOUT} is damaged: {error}") from None
         except (tarfile.TarError, ValueError):
             self.close()
-            raise BackupError(f"{path} is no backup by `argosy backup`, or is damaged or cut short") from None
+            raise BackupError(f"{path} is not a backup from `argosy backup`, or is damaged or truncated") from None
         except BaseException:
             self.close()
             raise
@@ -93,7 +93,7 @@ class Reader:
     def _read_about(self) -> About:
         first = self._tar.next()
         if first is None or first.name != ABOUT:
-            raise BackupError(f"{self.path} is no backup by `argosy backup`")
+            raise BackupError(f"{self.path} is not a backup from `argosy backup`")
         about = msgspec.json.decode(self._read(first), type=About)
         if about.format > FORMAT:
             raise BackupError(

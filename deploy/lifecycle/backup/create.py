@@ -26,11 +26,11 @@ SAVE_S = 600.0
 def check(config: ClusterConfig, *, with_disks: bool) -> None:
     """Raise BackupError if the data to back up is not all on this machine."""
     if not config.has_control_plane:
-        raise BackupError(f"this machine is a node of {config.name!r}: back it up where its control plane is")
-    if config.etcd_servers:
         raise BackupError(
-            f"the store of cluster {config.name!r} is an etcd of yours: `etcdctl snapshot save` saves it"
+            f"this machine is only a node of {config.name!r}; run the backup on the control plane's machine"
         )
+    if config.etcd_servers:
+        raise BackupError(f"cluster {config.name!r} uses an external etcd; back it up with `etcdctl snapshot save`")
     if with_disks and not config.nodes:
         raise BackupError(f"--with-disks: cluster {config.name!r} has no nodes here")
 

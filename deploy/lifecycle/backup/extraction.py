@@ -73,7 +73,7 @@ class Extraction:
     def _place(self, name: str, reported: str = "") -> Iterator[str]:
         """Create the parent directories of `name`, and yield a short path to it that passes through no symlink."""
         *parents, last = parts = name.split("/")
-        outside = BackupError(f"{self._source.name}: {reported or name!r} leads out of the cluster's folder")
+        outside = BackupError(f"{self._source.name}: {reported or name!r} points outside the cluster's directory")
         if not {"", ".", ".."}.isdisjoint(parts):
             raise outside
         directory = os.open(self._root, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)

@@ -65,7 +65,7 @@ def _publish(temporary: str, path: str) -> None:
 
 def _check_free(path: str) -> None:
     if os.path.lexists(path):
-        raise BackupError(f"{path} is there already, and a backup never replaces a file; choose another name")
+        raise BackupError(f"{path} already exists, and a backup never overwrites a file; choose another name")
 
 
 def _remove_leftovers(directory: str) -> None:

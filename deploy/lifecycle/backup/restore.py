@@ -50,8 +50,8 @@ def opened(path: str, layout: Layout) -> Iterator[Reader]:
     Raises BackupError, OSError.
     """
     marker = restore_marker.read(layout)
-    down = f"`argosy down{which(layout.name)}` removes it"
-    exists = BackupError(f"cluster {layout.name!r} is there: give another --name, or {down}")
+    down = f"run `argosy down{which(layout.name)}` to remove it"
+    exists = BackupError(f"cluster {layout.name!r} already exists: choose another --name, or {down}")
     if marker is None and (os.path.exists(layout.config_file) or launch.is_running(layout)):
         raise exists
     with closing(Reader(path)) as reader:
@@ -127,7 +127,7 @@ def _saved_configuration(backup: Reader) -> ClusterConfig:
         return cluster.parse(backup.read(archive.CONFIGURATION))
     except (ValueError, TypeError, KeyError):
         raise BackupError(
-            f"{backup.path}: Argosy {backup.about.release} made it, and this is {archive.own_release()}, which "
+            f"{backup.path}: made by Argosy {backup.about.release}, and this is {archive.own_release()}, which "
             "cannot read its configuration"
         ) from None
 
@@ -157,7 +157,7 @@ def _address_behind(endpoint: Endpoint, former: str) -> str:
     """
     with suppress(discovery.DiscoveryError):
         discovery.served_chain(endpoint.host, endpoint.port)
-        raise BackupError(f"{endpoint} answers: the control planes of the cluster that was saved must be gone first")
+        raise BackupError(f"{endpoint} still responds; shut down the original cluster's control planes first")
     try:
         address = machine_network.check_address(former, "")
     except machine_network.NoAddress:
@@ -180,7 +180,7 @@ async def await_agents(layout: Layout, config: ClusterConfig, since: float) -> N
 
     api = bring_up.client(layout, config)
     try:
-        await bring_up.until(attempt, "not every node has spoken", AGENTS_S)
+        await bring_up.until(attempt, "not every node has reported its status", AGENTS_S)
     finally:
         await api.close()
 

@@ -34,7 +34,7 @@ async def pieces(network: Network, addresses: Sequence[str], tls: Tls) -> AsyncI
     except RpcError as error:
         raise StoreAway(f"{address}: {error.message}") from None
     except TimeoutError:
-        raise StoreAway(f"{address}: nothing more came within {PIECE_S:g} s") from None
+        raise StoreAway(f"{address}: no more data arrived within {PIECE_S:g} s") from None
     finally:
         await channel.close()
 
@@ -52,4 +52,4 @@ async def _answering(network: Network, addresses: Sequence[str], tls: Tls) -> tu
             await channel.close()
             continue
         return channel, address
-    raise StoreAway(f"the store does not answer: {problem}")
+    raise StoreAway(f"etcd does not respond: {problem}")

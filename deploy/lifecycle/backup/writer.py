@@ -40,7 +40,7 @@ class Writer:
         start = self._output.size_bytes
         yield self._output
         if self._output.size_bytes != start + size_bytes:
-            raise BackupError(f"{name}: {self._output.size_bytes - start} bytes came of {size_bytes}")
+            raise BackupError(f"{name}: got {self._output.size_bytes - start} bytes, expected {size_bytes}")
         self._output.pad()
 
     def add_file(self, name: str, path: str) -> None:

@@ -35,13 +35,15 @@ def unpack(bundle: Bundle, layout: Layout, address: str) -> ClusterConfig:
     for name, content in bundle.files.items():
         path = os.path.normpath(f"{layout.state}/{name}")
         if not path.startswith(f"{layout.state}/"):
-            raise ConfigError(f"the token brings a file {name!r}, which is none of a cluster")
+            raise ConfigError(f"the token's bundle has a file {name!r} outside the cluster's directory")
         if path != layout.config_file:  # saving it would make the cluster startable too early
             pki.write_file(path, content, 0o644 if name.endswith((".crt", ".pub")) else 0o600)
     try:
         theirs = cluster.parse(bundle.files[os.path.basename(layout.config_file)])
     except (ValueError, TypeError, KeyError):
-        raise ConfigError("the control plane that made the token runs a newer release: install that here") from None
+        raise ConfigError(
+            "the control plane that created the token runs a newer release; install that release here"
+        ) from None
     # The manifests are files on the other machine, and have already been applied.
     return replace(
         cluster_files.moved(theirs, Layout(bundle.cluster), layout), name=layout.name, address=address, manifests=()

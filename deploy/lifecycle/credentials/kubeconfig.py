@@ -118,11 +118,11 @@ def _read(file: str) -> Content:
         read = None
     except (OSError, yaml_io.YamlError) as error:
         reason = error.strerror if isinstance(error, OSError) else error
-        raise KubeconfigError(f"{file} cannot be read: {reason}; KUBECONFIG names another one") from None
+        raise KubeconfigError(f"{file} cannot be read: {reason}; set KUBECONFIG to use another file") from None
     if read is None:
         return {"apiVersion": "v1", "kind": "Config", "preferences": {}}
     if not isinstance(read, dict):
-        raise KubeconfigError(f"{file} is no kubeconfig")
+        raise KubeconfigError(f"{file} is not a kubeconfig")
     for key in LISTS:
         if not isinstance(read.get(key) or [], list):
             raise KubeconfigError(f"{file} is not a valid kubeconfig: {key} must be a list")
@@ -163,6 +163,6 @@ def _lock(file: str) -> Iterator[None]:
             stack.enter_context(locks.hold_by_presence(f"{file}.lock", LOCK_S))
         except TimeoutError:
             raise KubeconfigError(
-                f"{file}.lock is there: a program changes {file}, or was killed while it did; then remove it"
+                f"{file}.lock exists: another program is changing {file}; if that program was killed, remove the lock"
             ) from None
         yield

@@ -47,10 +47,10 @@ def _renew_apart(layout: Layout, environment: Mapping[str, str]) -> bool:
             line, capture_output=True, text=True, env=environment, cwd="/", timeout=MOST_S, check=False
         )
     except (subprocess.TimeoutExpired, OSError) as error:
-        log.error("certificates are not renewed", reason=error)
+        log.error("certificate renewal failed", reason=error)
         return False
     if said := (done.stdout + done.stderr).strip():
-        what = "certificates are not renewed" if done.returncode else "not every kubeconfig was renewed"
+        what = "certificate renewal failed" if done.returncode else "not every kubeconfig was renewed"
         log.warning(what, reason=said[-1000:])
     return done.returncode == 0
 

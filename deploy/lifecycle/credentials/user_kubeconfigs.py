@@ -78,7 +78,7 @@ def renew(layout: Layout) -> None:
         try:
             _for_each(environment, lambda one: kubeconfig.renew(places.kubeconfig(one), renewed))
         except KubeconfigError as error:
-            log.warning("a kubeconfig keeps an old certificate", error=error)
+            log.warning("cannot renew the certificate in a kubeconfig", error=error)
 
 
 def _known(layout: Layout) -> list[dict[str, str]]:

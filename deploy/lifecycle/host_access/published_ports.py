@@ -69,7 +69,7 @@ def check_start(layout: Layout, config: ClusterConfig) -> None:
     """Check the ports before a supervisor starts, unless it will adopt their processes. Raises ConfigError."""
     if os.path.exists(layout.children_file):
         return
-    advice = "`ss -lntup` shows who has it"
+    advice = "run `ss -lntup` to see which process uses it"
     api = Published(f"--port {config.port}", LOOPBACK, config.port)
     if config.has_control_plane and (problem := _problem(api)):
         raise ConfigError(f"{api.flag}: {problem}; {advice}")
@@ -88,7 +88,7 @@ def check_ports(config: ClusterConfig, advice: str = "choose another", held: Col
     for item in _published(config):
         for other in seen:
             if item.meets(other):
-                raise ConfigError(f"{item.flag}: {other.flag} has port {item.port} of this machine already")
+                raise ConfigError(f"{item.flag}: port {item.port} of this machine is already used by {other.flag}")
         seen.append(item)
         problem = "" if item in held else _problem(item)
         if problem:
@@ -107,8 +107,9 @@ def _published(config: ClusterConfig) -> Iterator[Published]:
 def _registry_advice(config: ClusterConfig) -> str:
     host = f"localhost:{config.local_registry_port}"
     return (
-        f"`argosy up{which(config.name)} --local-registry-port PORT` chooses another. If that is a registry, use "
-        f"it: nodes pull from {host} as it is, and `--registry {host}=http://{host}` announces it to Tilt"
+        f"run `argosy up{which(config.name)} --local-registry-port PORT` to choose another. If a registry runs "
+        f"there, use it: nodes can already pull from {host}, and `--registry {host}=http://{host}` announces it to "
+        "Tilt"
     )
 
 
@@ -151,4 +152,6 @@ def _free_port(config: ClusterConfig) -> int:
         if not any(item.meets(other) for other in taken) and not _problem(item):
             return port
     last = FIRST_INGRESS_PORT + PORTS_TRIED - 1
-    raise ConfigError(f"--ingress: no port from {FIRST_INGRESS_PORT} to {last} is free; --ingress-port chooses one")
+    raise ConfigError(
+        f"--ingress: no port from {FIRST_INGRESS_PORT} to {last} is free; choose one with --ingress-port"
+    )

@@ -16,7 +16,8 @@ def tell(layout: Layout, config: ClusterConfig) -> None:
     """Print the cluster's ingress and registry addresses, and any limits on reaching it."""
     if config.ingress_port:
         print(
-            f"Ingresses answer at http://HOST.{local_domain(config)}:{config.ingress_port} for each HOST of theirs."
+            f"Ingresses are served at http://HOST.{local_domain(config)}:{config.ingress_port}, where HOST is the "
+            "rule's host."
         )
     if config.local_registry_port:
         print(f"Push images to localhost:{config.local_registry_port}/NAME:TAG; pods use them by the same name.")
@@ -33,7 +34,7 @@ def limits(layout: Layout, config: ClusterConfig) -> str:
         ranges.check(config.lan, ipv6=IPV6 in config.families)
     except ranges.TakenError as error:
         return (
-            f"this machine does not reach the cluster's addresses: {error}. The cluster itself works; published ports"
-            f" (-p) and `argosy service url{which(layout.name)}` lead into it"
+            f"this machine cannot reach the cluster's addresses: {error}. The cluster itself works; use published "
+            f"ports (-p) or `argosy service url{which(layout.name)}` to reach it"
         )
-    return "this machine does not reach the cluster's addresses; the supervisor's log says why"
+    return "this machine cannot reach the cluster's addresses; see the supervisor's log for the reason"

@@ -77,7 +77,7 @@ async def find(layout: Layout, config: ClusterConfig, name: str, namespace: str,
     word, _, rest = name.rpartition("/")
     kind = next((kind for kind, names in KINDS.items() if word.lower() in names), "")
     if not rest or not namespace or (word and not kind):
-        raise NoUrlError(f"{name!r} in namespace {namespace!r}: NAME, service/NAME or ingress/NAME is needed")
+        raise NoUrlError(f"{name!r} in namespace {namespace!r}: expected NAME, service/NAME or ingress/NAME")
     api = bring_up.client(layout, config)
     try:
         service = await _get(api, "services", rest, namespace) if kind != "ingress" else None
@@ -92,7 +92,7 @@ async def find(layout: Layout, config: ClusterConfig, name: str, namespace: str,
     finally:
         await api.close()
     what = {"": "Service or Ingress", "service": "Service", "ingress": "Ingress"}[kind]
-    raise NoUrlError(f"there is no {what} {rest!r} in namespace {namespace!r}; -n names another namespace")
+    raise NoUrlError(f"there is no {what} {rest!r} in namespace {namespace!r}; use -n for another namespace")
 
 
 async def _get(api: Client, plural: str, name: str, namespace: str) -> JsonObject | None:
@@ -135,9 +135,9 @@ def of_service(service: JsonObject, ready: Sequence[JsonObject], ways: Ways, *, 
     """Return a URL or forwarding target for each port of a Service. Raises NoUrlError."""
     spec, shown = meta.spec(service), f"Service {meta.key(service)}"
     if spec.get("type") == "ExternalName":
-        raise NoUrlError(f"{shown} is another name for {spec.get('externalName')}, which is not of the cluster")
+        raise NoUrlError(f"{shown} is an alias for {spec.get('externalName')}, which is outside the cluster")
     if not ready:
-        raise NoUrlError(f"{shown} has no ready pods; `kubectl get pods -n {meta.namespace(service)}` shows why")
+        raise NoUrlError(f"{shown} has no ready pods; run `kubectl get pods -n {meta.namespace(service)}` to see why")
     balancer = [
         item["ip"] for item in (meta.status(service).get("loadBalancer") or {}).get("ingress") or () if "ip" in item
     ]
@@ -163,8 +163,8 @@ def _of_port(
     if address == "None":
         key = f"-n {meta.namespace(service)} service/{meta.name(service)}"
         raise NoUrlError(
-            f"Service {meta.key(service)} is headless, its pods are asked one by one:"
-            f" `kubectl port-forward {key} {port['port']}` leads to one of them"
+            f"Service {meta.key(service)} is headless, so it has no address of its own: run `kubectl port-forward "
+            f"{key} {port['port']}` to reach one of its pods"
         )
     return Carried(name, scheme, protocol, host_port(address, port["port"]))
 
@@ -206,16 +206,16 @@ def of_ingress(ingress: JsonObject, ready: Sequence[JsonObject], ways: Ways, *, 
     found = (meta.status(ingress).get("loadBalancer") or {}).get("ingress") or ()
     addresses = [str(item.get("ip") or item.get("hostname")) for item in found]
     if not ready:
-        raise NoUrlError(f"no Service that {shown} leads to has ready pods")
+        raise NoUrlError(f"no backend Service of {shown} has ready pods")
     if not addresses:
-        how = f"`kubectl describe ingress -n {meta.namespace(ingress)} {meta.name(ingress)}` may say why"
+        how = f"run `kubectl describe ingress -n {meta.namespace(ingress)} {meta.name(ingress)}` to see why"
         if config.is_on_lan and not config.ingress:
-            how = f"`argosy addons add ingress{which(config.name)}` brings what serves it"
+            how = f"run `argosy addons add ingress{which(config.name)}` to enable the ingress controller"
         raise NoUrlError(f"{shown} is not served; {how}")
     own = {twin(control_ip(number, config.lan), config.families[0]) for number in range(1, config.apiservers + 1)}
     port = config.ingress_port if own & set(addresses) else 0
     if not port and not ways.lan and addresses[0] != LOCALHOST:
-        raise NoUrlError(f"{shown} answers at {addresses[0]}, which this machine does not reach")
+        raise NoUrlError(f"{shown} is served at {addresses[0]}, which this machine cannot reach")
     spec = meta.spec(ingress)
     for host, path in _hosts(spec).items():
         scheme = "https" if https or _has_tls(spec, host) else "http"
@@ -244,8 +244,8 @@ def _published(config: ClusterConfig, shown: str, port: int) -> str:
         if (item.port, item.protocol) == (port, "TCP"):
             return host_port(item.address, item.host_port)
     flags = " ".join(f"-p {item}" for item in (*config.port_mappings, PortMapping(port + 8000, port)))
-    how = f"`argosy up{which(config.name)} {flags}` publishes it"
-    raise NoUrlError(f"{shown} answers at port {port} of a node, which is not published; {how}")
+    how = f"run `argosy up{which(config.name)} {flags}` to publish it"
+    raise NoUrlError(f"{shown} is served on port {port} of a node, which is not published; {how}")
 
 
 def _hosts(spec: JsonObject) -> dict[str, str]:
@@ -275,4 +275,4 @@ def way_in(layout: Layout, config: ClusterConfig) -> str:
         path = layout.namespace_path(item.name)
         if item.is_wanted and os.path.exists(path):
             return path
-    raise NoUrlError("no node runs on this machine; `kubectl port-forward` leads to a Service from here")
+    raise NoUrlError("no node runs on this machine; use `kubectl port-forward` to reach a Service from here")

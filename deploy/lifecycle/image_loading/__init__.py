@@ -85,7 +85,7 @@ def converge(layout: Layout, nodes: Sequence[str], give_up: Callable[[], bool] =
             raise LaunchError(str(failure))
     if failures:
         remove = f"argosy image remove {' '.join(failures[0].names)}{which(layout.name)}"
-        raise LoadedImagesFailed(f"{failures[0]}; load the image again, or drop it with `{remove}`")
+        raise LoadedImagesFailed(f"{failures[0]}; load the image again, or remove it with `{remove}`")
 
 
 def on_nodes(nodes: Sequence[str], work: Callable[[str], list[ImportFailed]]) -> list[ImportFailed]:
@@ -131,7 +131,7 @@ def with_runtime(layout: Layout, node: str, work: Callable[[str], object], give_
         return True
 
     if not wait_until(lambda: attempt() or give_up(), time_limits.step_s(RUNTIME_UP_S), FRUGAL_POLL_S):
-        raise LaunchError(f"{node}: containerd does not answer{problem}: {tail(layout.log(node + '/containerd'))}")
+        raise LaunchError(f"{node}: containerd does not respond{problem}: {tail(layout.log(node + '/containerd'))}")
 
 
 def known_archives(layout: Layout) -> list[str]:

@@ -87,7 +87,7 @@ def _check_pulled(layout: Layout, name: str, nodes: Sequence[str]) -> None:
     for node in nodes:
         image_loading.with_runtime(layout, node, lambda socket: present.update(Ctr(socket).names()), lambda: True)
     if name not in present:
-        raise LaunchError(f"there is no image {name}; `argosy image list{which(layout.name)}` shows the images")
+        raise LaunchError(f"there is no image {name}; run `argosy image list{which(layout.name)}` to list the images")
 
 
 def _targets(layout: Layout, nodes: Sequence[str]) -> list[str]:

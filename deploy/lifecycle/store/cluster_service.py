@@ -79,7 +79,7 @@ class Store:
                 return
             except StoreError:
                 if ended := control_socket.call(self._layout, "failing").get(new.name):
-                    raise StoreError(f"{new.name} does not run ({ended}); its log says why") from None
+                    raise StoreError(f"{new.name} is not running ({ended}); see its log for the reason") from None
                 if loop.time() > deadline_s:
                     raise
             member = await self.expect(new)  # the response may have been lost
@@ -115,7 +115,7 @@ class Store:
                 self._turn += 1
                 tried += 1
                 if tried >= len(self._channels) and loop.time() - begun_s >= patience.get(error.code, 0.0):
-                    raise StoreError(f"the store does not take the change: {error.message}") from None
+                    raise StoreError(f"etcd did not accept the change: {error.message}") from None
             await asyncio.sleep(RETRY_S)
 
     async def _at(self, url: str) -> pb.Member | None:

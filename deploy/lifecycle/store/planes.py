@@ -78,7 +78,7 @@ def current(layout: Layout, config: ClusterConfig) -> list[Plane]:
                 return of_members(await store.members(ASK_S))
             except StoreError:
                 known = ", ".join(item.address for item in noted(layout, config))
-                raise StoreError(f"no majority of the control planes ({known}) answers") from None
+                raise StoreError(f"no majority of the control planes ({known}) responds") from None
 
     return asyncio.run(ask())
 
@@ -90,13 +90,17 @@ def with_member(layout: Layout, config: ClusterConfig) -> ClusterConfig:
     for item in planes:
         forget = f"`argosy store remove {item.member or item.address}{which(config.name)}` on a control plane"
         if item.address == config.address:
-            raise StoreError(f"the cluster still has a control plane at {item.address}: {forget} makes room")
+            raise StoreError(
+                f"the cluster still has a control plane at {item.address}: run {forget} to remove it first"
+            )
         if item.is_joining or not item.member:
-            raise StoreError(f"{item.address} is joining, and one does at a time; if it was cut off, {forget} helps")
+            raise StoreError(
+                f"{item.address} is joining, and only one can join at a time; if it was interrupted, run {forget}"
+            )
         if not netns.accepts("", item.address, ETCD_CLIENT_PORT):
             raise StoreError(
-                f"{item.client_address} does not answer, and all must when one joins; "
-                f"if that machine is gone for good, {forget} forgets it"
+                f"{item.client_address} does not respond, and all members must when one joins; if that machine is "
+                f"gone for good, run {forget} to remove it"
             )
     if len(planes) >= MOST:
         raise StoreError(f"a cluster has at most {MOST} control planes")
@@ -135,7 +139,9 @@ def settle(layout: Layout, config: ClusterConfig) -> None:
                 await store.call("MemberUpdate", moved, pb.MemberUpdateResponse)
 
     if member.leaving:
-        raise StoreError(f"this machine had begun to leave the cluster: `argosy down{which(config.name)}` goes on")
+        raise StoreError(
+            f"this machine had begun to leave the cluster: run `argosy down{which(config.name)}` to finish"
+        )
     if not member.serves:
         asyncio.run(take_in())
         launch.reload(config.with_stores([replace(member, serves=True)]), layout)
@@ -153,7 +159,7 @@ def leave(layout: Layout, config: ClusterConfig) -> bool:
     except StoreError as error:
         if all(item.address == config.address for item in noted(layout, config)):
             return False
-        raise StoreError(f"{error}; `argosy start{which(config.name)}` starts those that are stopped") from None
+        raise StoreError(f"{error}; run `argosy start{which(config.name)}` on those that are stopped") from None
     if all(item.address == config.address or item.is_joining for item in planes):
         return False
     is_running = launch.is_running(layout)
@@ -174,12 +180,14 @@ def forget(layout: Layout, config: ClusterConfig, named: str) -> Plane:
     gone = next((item for item in planes if named and named in (item.member, item.address)), None)
     if gone is None:
         there = ", ".join(f"{item.member or 'one that joins'} at {item.address}" for item in planes)
-        raise ConfigError(f"cluster {config.name!r} has no store member {named!r}; its members: {there}")
+        raise ConfigError(f"cluster {config.name!r} has no etcd member {named!r}; its members: {there}")
     if gone.address == config.address:
-        raise ConfigError(f"{named} is this machine's: `argosy down{which(config.name)}` makes it leave")
+        raise ConfigError(
+            f"{named} is this machine's member: run `argosy down{which(config.name)}` to leave the cluster"
+        )
     if not gone.is_joining and netns.accepts("", gone.address, ETCD_CLIENT_PORT):
         raise ConfigError(
-            f"{named} runs: `argosy down{which(config.name)}` on {gone.address} makes that machine leave"
+            f"{named} is running: run `argosy down{which(config.name)}` on {gone.address} to make that machine leave"
         )
     _remove(layout, config, planes, gone.peer_url)
     return gone

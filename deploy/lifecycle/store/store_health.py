@@ -73,10 +73,10 @@ def tell(
     answers = {name: answer for name, answer in found.items() if answer is not None}
     alone = tuple(name for name, answer in answers.items() if not answer.leader)
     if len(alone) == len(answers) or 2 * len(answers) <= len(found):
-        text = f"of its {len(found)} members {len(answers)} answer, and find no majority"
-        yield Problem(alone, f"the store takes no writes: {text}")
+        text = f"{len(answers)} of its {len(found)} members respond, and they have no quorum"
+        yield Problem(alone, f"etcd rejects writes: {text}")
     elif alone:
-        yield Problem(alone, f"{', '.join(alone)} does not reach the store's other members, which work on")
+        yield Problem(alone, f"{', '.join(alone)} cannot reach the other etcd members, which keep working")
     names = {answer.header.member_id: name for name, answer in answers.items()}
     raised: dict[str, set[str]] = {}
     for answer in answers.values():
@@ -86,23 +86,29 @@ def tell(
         members = tuple(sorted(having))
         full = max((answers[name] for name in members if name in answers), key=_over_quota, default=None)
         text = _own(alarm, members, full, cluster) if is_own else _of_etcd(alarm, members)
-        yield Problem(members, f"the store takes no writes: {text}")
+        yield Problem(members, f"etcd rejects writes: {text}")
 
 
 def _own(alarm: str, members: Sequence[str], full: pb.StatusResponse | None, cluster: str) -> str:
     shown = ", ".join(members)
     if alarm != "NOSPACE":
-        return f"{shown} has the alarm {alarm}. `argosy store replace{which(cluster)}` gives it the others' data"
+        return (
+            f"{shown} has the alarm {alarm}. Run `argosy store replace{which(cluster)}` to restore it from the others"
+        )
     if full is None or _over_quota(full) <= 0:
-        return f"no space on the disk of {shown}. Once there is some, it takes them again"
+        return f"no space on the disk of {shown}. Writes resume once there is space"
     return (
-        f"it holds {full.dbSizeInUse / _MIB:.1f} MiB, and {full.dbSizeQuota / _MIB:.1f} is the most. "
-        "Delete ConfigMaps, Secrets or what else is large: within ten minutes it takes them again"
+        f"it holds {full.dbSizeInUse / _MIB:.1f} MiB, and its quota is {full.dbSizeQuota / _MIB:.1f} MiB. Delete "
+        "large ConfigMaps, Secrets or other objects; writes resume within ten minutes"
     )
 
 
 def _of_etcd(alarm: str, members: Sequence[str]) -> str:
-    helps = "`etcdctl compact`, `defrag`, then `alarm disarm` help" if alarm == "NOSPACE" else "its log says more"
+    helps = (
+        ("run `etcdctl compact`, `defrag`, then `alarm disarm`")
+        if alarm == "NOSPACE"
+        else ("see its log for details")
+    )
     return f"{', '.join(members)} has the alarm {alarm}: {helps}"
 
 

@@ -42,26 +42,26 @@ FOLLOWED_S: Final = 10.0
 def check(config: ClusterConfig) -> None:
     """Raise ConfigError if this cluster's etcd members cannot be changed from here."""
     if config.etcd_servers:
-        raise ConfigError(f"the store of cluster {config.name!r} is an etcd of its own: `etcdctl member` changes it")
+        raise ConfigError(f"cluster {config.name!r} uses an external etcd: change its members with `etcdctl member`")
     if config.api_only:
-        raise ConfigError(f"cluster {config.name!r} is an API only: its store is in the same process")
+        raise ConfigError(f"cluster {config.name!r} is API-only: its etcd runs in the same process")
     if not config.has_control_plane:
         raise ConfigError(f"the control plane of cluster {config.name!r} is on another machine")
     if config.endpoint is not None:
         raise ConfigError(
-            f"cluster {config.name!r} has one store member on each control plane: `argosy server --join` adds one, "
-            f"`argosy down{which(config.name)}` there takes it away, and "
-            f"`argosy store remove MEMBER{which(config.name)}` one whose machine is gone"
+            f"cluster {config.name!r} has one etcd member on each control plane: add one with `argosy server "
+            f"--join`, remove one with `argosy down{which(config.name)}` on its machine, or with `argosy store "
+            f"remove MEMBER{which(config.name)}` if its machine is gone"
         )
 
 
 def next_number(config: ClusterConfig) -> int:
-    """Return the number of the etcd member to add next, or of one whose addition is unfinished. Raises ConfigError."""
+    """Return the number of the etcd member to add next, or of one that is still joining. Raises ConfigError."""
     members = config.members_of_store
     coming = [item.number for item in members if _is_coming(item)]
     free = sorted(set(range(1, MOST + 1)) - {item.number for item in members})
     if not coming and not free:
-        raise ConfigError(f"a store has at most {MOST} members")
+        raise ConfigError(f"etcd can have at most {MOST} members")
     return (coming or free)[0]
 
 
@@ -91,14 +91,14 @@ def check_removable(config: ClusterConfig, name: str) -> StoreConfig:
     old = next((item for item in members if store_name(item.number) == name), None)
     if old is None:
         names = ", ".join(store_name(item.number) for item in members)
-        raise ConfigError(f"cluster {config.name!r} has no store member {name!r}; its members: {names}")
+        raise ConfigError(f"cluster {config.name!r} has no etcd member {name!r}; its members: {names}")
     if not any(item.serves for item in members if item != old):
-        raise ConfigError(f"{name} is the store's last member: the cluster's data is there")
+        raise ConfigError(f"{name} is the last etcd member and holds the cluster's data")
     return old
 
 
 def add(layout: Layout, number: int = 0) -> str:
-    """Add an etcd member, or finish adding one, and return its name. Raises ConfigError, StoreError or ControlError."""
+    """Add an etcd member, or finish adding one, and return its name. Raises ConfigError, StoreError, ControlError."""
     former = config = launch.current(layout)
     check(config)
     members = config.members_of_store
@@ -166,19 +166,19 @@ def resize(layout: Layout, count: int, say: Callable[[str], contextlib.AbstractC
         leaving = [item for item in members if item.leaving]
         if leaving or len(members) > count:
             name = store_name((leaving or members)[-1].number)
-            with say(f"store member {name} is removed"), unfinished.Change(layout) as change:
+            with say(f"etcd member {name} is removed"), unfinished.Change(layout) as change:
                 change.begin("store remove", name)
                 remove(layout, name)
         else:
-            with say(f"store member {len(members) + 1} of {count} is there"), unfinished.Change(layout) as change:
+            with say(f"etcd member {len(members) + 1} of {count} is added"), unfinished.Change(layout) as change:
                 change.begin("store add", store_name(next_number(config)))
                 add(layout)
 
 
 def tolerance(members: int) -> str:
     """Describe an etcd cluster of this size, and how many of its members may fail."""
-    even = "; an odd number of members bears as much with one less" if members % 2 == 0 else ""
-    return f"{members}, of which {(members - 1) // 2 or 'none'} may fail{even}"
+    even = "; one member fewer would tolerate as many failures" if members % 2 == 0 else ""
+    return f"{members} member{'s' * (members != 1)}, of which {(members - 1) // 2 or 'none'} may fail{even}"
 
 
 def _is_coming(item: StoreConfig) -> bool:

@@ -39,7 +39,7 @@ class Forgotten(NotRead):
     """The revision that was asked for is compacted."""
 
     def __init__(self, oldest: int) -> None:
-        super().__init__(f"the store has forgotten what was before revision {oldest}")
+        super().__init__(f"etcd has compacted the history before revision {oldest}")
         self.oldest = oldest
 
 
@@ -117,8 +117,8 @@ class StoreReader:
                     raise NotRead(f"revision {request.revision}: {error.message.rpartition(': ')[2]}") from None
                 problems.append(f"{member}: {error.message}")
                 self._order.append(self._order.pop(0))
-        how = f"`argosy store members{which(self._name)}` shows its state"
-        raise NotRead(f"the store does not answer ({'; '.join(problems)}); {how}")
+        how = f"run `argosy store members{which(self._name)}` to see its state"
+        raise NotRead(f"etcd does not respond ({'; '.join(problems)}); {how}")
 
 
 def _span(prefix: bytes) -> tuple[bytes, bytes]:
@@ -129,7 +129,7 @@ def read(layout: Layout, work: Callable[[StoreReader], Awaitable[None]]) -> None
     """Run `work` with a reader inside the cluster's network. Raises ConfigError, NotRunning or NotRead."""
     config = cluster.current(layout)
     if not config.has_control_plane:
-        raise NotRead(f"the store of cluster {config.name!r} is on another machine: ask there")
+        raise NotRead(f"the etcd of cluster {config.name!r} is on another machine; run the command there")
     control_socket.call(layout, "ping")
     tls, namespace = client_tls(layout, config), ""
     if config.api_only:

@@ -30,7 +30,7 @@ def check(_plan: Plan) -> Iterator[Result]:
         for network, device in routes.items():
             if network.overlaps(ipaddress.ip_network(cidr)) and not device.startswith("argosy"):
                 message = f"the route to {network} on {device} overlaps {cidr}, so pods cannot reach those hosts"
-                found.append(Result(Status.WARNING, message, f"set another {field} in the file of --config"))
+                found.append(Result(Status.WARNING, message, f"set another {field} in the --config file"))
                 break
     if all(any(ipaddress.ip_network(lan).overlaps(network) for network in routes) for lan in ranges.CANDIDATES):
         message = "the host has routes to every subnet that `up` can give nodes, so it cannot reach a new cluster's"

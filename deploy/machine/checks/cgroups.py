@@ -18,7 +18,7 @@ def check(plan: Plan) -> Iterator[Result]:
     found = cgroups.usable(cgroups.hierarchies())
     if not found:
         fix = f"run `sudo mount -t cgroup2 none {cgroups.ROOT}`"
-        yield Result(Status.PROBLEM, f"no control groups are mounted on {cgroups.ROOT}", fix)
+        yield Result(Status.PROBLEM, f"no cgroups are mounted on {cgroups.ROOT}", fix)
         return
     if not plan.nodes:
         return

@@ -22,6 +22,6 @@ def check(plan: Plan) -> Iterator[Result]:
         # With `--cni none` a cluster brings its own.
         status = Status.WARNING if plan.is_start else Status.PROBLEM
         message = f"{directory} lacks the CNI plugins {', '.join(missing)}, so pods get no network"
-        yield Result(status, message, install("the CNI plug-ins"))
+        yield Result(status, message, install("the CNI plugins"))
     else:
         yield Result(Status.OK, f"the CNI plugins are in {directory}")

@@ -14,7 +14,7 @@ LEAST_FREE_BYTES: Final = 256 << 20
 """A cluster of three nodes writes 50 MiB at first; with less than this its nodes are under disk pressure soon."""
 OVERLAY: Final = Result(
     Status.PROBLEM,
-    f"{STATE} is on an overlay, as in a container, where pods cannot have their own",
+    f"{STATE} is on overlayfs, as in a container, so pods cannot mount their own overlays",
     f"mount a volume there, or `mount -t tmpfs tmpfs {STATE}`",
 )
 
@@ -36,7 +36,9 @@ def space(folder: str) -> Result:
     message = f"{folder} has {free_bytes >> 20} MiB free"
     if free_bytes >= LEAST_FREE_BYTES:
         return Result(Status.OK, message)
-    return Result(Status.PROBLEM, f"{message}, and a cluster needs {LEAST_FREE_BYTES >> 20}", "make room there")
+    return Result(
+        Status.PROBLEM, f"{message}, and a cluster needs {LEAST_FREE_BYTES >> 20} MiB", "free some space there"
+    )
 
 
 def file_system(folder: str, mounts: str = "/proc/self/mountinfo") -> str:

@@ -13,7 +13,11 @@ def check(plan: Plan) -> Iterator[Result]:
     """Report what `argosy setup` or pip would have to install."""
     missing = packages.missing(uplink=plan.uplink) if plan.nodes else [] if packages.is_there("ip") else ["ip"]
     if missing:
-        yield Result(Status.PROBLEM, f"this machine lacks {', '.join(missing)}", "`argosy setup` installs that")
+        yield Result(
+            Status.PROBLEM,
+            f"this machine lacks {', '.join(missing)}",
+            "run `argosy setup` to install what is missing",
+        )
     else:
         yield Result(Status.OK, "the required programs are installed")
     if advice := extra.advice():

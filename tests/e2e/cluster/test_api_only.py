@@ -91,7 +91,7 @@ def test_api_only_cluster_lifecycle_without_root(user: User) -> None:
     status = json.loads(user.argosy("status", "-o", "json"))
     assert [(item["name"], item["healthy"]) for item in status["processes"]] == [("control-plane", True)]
     assert status["hollow_nodes"] == {"Ready": 3}
-    assert "runs" in user.argosy("up", "--hollow-nodes", "3")
+    assert "is running" in user.argosy("up", "--hollow-nodes", "3")
     key = "/registry/apps/deployments/default/web"
     assert json.loads(user.argosy("store", "get", key))["spec"]["replicas"] == 2
     assert "created  /registry/pods/default/web-" in user.argosy("store", "watch", "--since", key, "--for", "1s")
@@ -124,12 +124,12 @@ def test_cluster_keeps_running_after_up_is_interrupted(user: User) -> None:
     line = [sys.executable, "-m", "argosy.cli", "up", "--api-only", "--hollow-nodes", "200", "--name", NAME]
     with user.begin(*line) as starting:
         assert starting.stdout is not None
-        assert any("the API server answers" in text for text in starting.stdout)
+        assert any("the API server is ready" in text for text in starting.stdout)
         starting.send_signal(signal.SIGINT)
         said = starting.communicate()[1]
     assert starting.returncode == 130
-    assert "What was started runs on" in said
-    assert user.argosy("up") == f"Cluster {NAME!r} runs.\n"
+    assert "The parts that already started are still running" in said
+    assert user.argosy("up") == f"Cluster {NAME!r} is running.\n"
     assert user.kubectl("create", "configmap", "kept") == "configmap/kept created\n"
     user.argosy("down")
 
@@ -137,11 +137,11 @@ def test_cluster_keeps_running_after_up_is_interrupted(user: User) -> None:
 @pytest.mark.parametrize(
     ("line", "reason"),
     [
-        ("up --api-only --nodes 3", "--nodes is for a cluster with nodes"),
-        ("up --api-only --ingress", "--ingress is for a cluster with nodes"),
-        ("up --api-only --hollow-nodes -1", "--hollow-nodes -1: between 0 and"),
+        ("up --api-only --nodes 3", "--nodes needs a cluster with nodes"),
+        ("up --api-only --ingress", "--ingress needs a cluster with nodes"),
+        ("up --api-only --hollow-nodes -1", "--hollow-nodes -1: must be between 0 and"),
         ("up --api-only --audit-policy /nowhere", "--audit-policy /nowhere: No such file"),
-        ("up --in-memory", "--in-memory: only with --api-only"),
+        ("up --in-memory", "--in-memory requires --api-only"),
         ("status", "you have no cluster"),
         ("start", "you have no cluster"),
     ],

@@ -142,7 +142,7 @@ def test_killed_restore_of_a_stored_backup_can_be_resumed(stored: Path, tmp_path
             assert f"was interrupted; run `argosy restore {file}" in cluster.argosy(command, check=False)
         restore_until("finish")
         cluster.argosy("restore", str(file), timeout_s=180.0)
-        assert "is there: give another --name" in cluster.argosy("restore", str(file), check=False)
+        assert "already exists: choose another --name" in cluster.argosy("restore", str(file), check=False)
         assert cluster.get("configmap", "known")["data"] == {"a": "b"}
         assert (cluster.state / write_backup.VOLUME_FILE).read_text() == "kept"
         restored = image_ids(cluster)

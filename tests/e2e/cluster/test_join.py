@@ -289,7 +289,7 @@ def test_rejected_join_explains_why_and_leaves_nothing(joined: Site) -> None:
         assert done.code == 1 and message in done.said, done
         assert not done.exists
     said = first.refused("join", joined.address, "--token", joined.token)
-    assert "has joined already, as node first" in said
+    assert "has already joined, as node first" in said
     again = Machine(FIRST, first.namespace, f"{first.name}-x", first.kubeconfig)
     assert "cni0" in again.refused("join", joined.address, "--token", joined.token, "--node-name", "third")
     assert not cleanup.exists(again.layout)

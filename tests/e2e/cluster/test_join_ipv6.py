@@ -86,7 +86,7 @@ def test_machines_without_ipv4_share_a_virtual_ip(machines: dict[int, Machine]) 
         netns.batch([f"addr del {item.ip}/24 dev eth0"], item.namespace)
     server, further, *nodes = machines.values()
     flags = ("server", "--ip-family", "ipv6", "--advertise-address", ipv6(server), "--virtual-ip")
-    assert "a machine has that address" in server.refused(*flags, ipv6(further))
+    assert "the address is already in use" in server.refused(*flags, ipv6(further))
     server.argosy(*flags, VIRTUAL_IP)
     further.argosy(*planes.join_line(server, "--server"))
     for item in nodes:

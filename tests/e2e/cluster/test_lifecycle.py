@@ -208,7 +208,7 @@ def test_up_twice_changes_nothing(kept: Cluster) -> None:
     kept.argosy("up")
     assert pids(kept) == before
     works(kept)
-    assert "is there with --nodes 1, not 2" in kept.argosy("up", "--nodes", "2", check=False)
+    assert "already exists with --nodes 1, not 2" in kept.argosy("up", "--nodes", "2", check=False)
 
 
 @pytest.mark.soak
@@ -281,7 +281,7 @@ def test_up_without_root_suggests_sudo(one: Cluster) -> None:
 
 def test_up_names_missing_programs(one: Cluster, tmp_path: Path) -> None:
     said = refused(one, path=str(tmp_path))
-    assert re.search(r"lacks .*containerd.*nsenter.*: `argosy setup` installs that", said)
+    assert re.search(r"lacks .*containerd.*nsenter.*: run `argosy setup` to install", said)
 
 
 def test_up_rejects_a_port_in_use(one: Cluster) -> None:
@@ -315,19 +315,19 @@ def complaint(
 @pytest.mark.parametrize(
     ("flags", "message"),
     [
-        (["--stores", "2"], "--stores 2: 1, 3 or 5"),
+        (["--stores", "2"], "--stores 2: the number of etcd members must be 1, 3 or 5"),
         (["--nodes", "-1"], "--nodes -1"),
         (["--apiservers", "9"], "--apiservers 9"),
-        (["--node-memory", "1Mi"], "--node-memory 1Mi: a node needs 128Mi at least"),
-        (["--node-memory", "much"], "--node-memory much: a size such as"),
-        (["--node-disk", "1Mi"], "--node-disk 1Mi: 64Mi at least"),
-        (["--store-disk", "some"], "--store-disk some: a size such as"),
-        (["--proxy-mode", "magic"], "--proxy-mode magic: iptables or nftables"),
-        (["--registry", "example"], "--registry example: HOST=URL"),
-        (["--flag", "controller:--x=1"], "there is no process 'controller'"),
+        (["--node-memory", "1Mi"], "--node-memory 1Mi: must be at least 128Mi"),
+        (["--node-memory", "much"], "--node-memory much: expected a size such as"),
+        (["--node-disk", "1Mi"], "--node-disk 1Mi: must be between 64Mi and"),
+        (["--store-disk", "some"], "--store-disk some: expected a size such as"),
+        (["--proxy-mode", "magic"], "--proxy-mode magic: must be iptables, nftables, or none"),
+        (["--registry", "example"], "--registry example: expected HOST=URL"),
+        (["--flag", "controller:--x=1"], "unknown process 'controller'"),
         (["--flag", "metrics:--no-such-flag=1"], "unrecognized arguments: --no-such-flag=1"),
         (["--config", "/nope"], "--config /nope: No such file"),
-        (["--flag", "etcd"], "--flag etcd: PROCESS:--flag=value"),
+        (["--flag", "etcd"], "--flag etcd: expected PROCESS:--flag=value"),
         (["-p", "8080"], "-p 8080: expected [ADDRESS:]PORT:NODE_PORT[/udp][@NODE]"),
         (["-p", "1:80@node-9"], "-p 1:80@node-9: there is no node 'node-9'"),
         (["--etcd-servers", "http://127.0.0.1:1"], "cannot connect"),

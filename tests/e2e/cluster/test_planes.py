@@ -53,7 +53,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         cluster_of(first).apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "sealed"}})
         second.argosy(*for_servers)
         node.argosy(*for_nodes, "--node-name", "node")  # meanwhile the two members' link gets old enough for a third
-        assert "The cluster has 3, of which 1 may fail." in third.argosy(*for_servers)
+        assert "etcd now has 3 members, of which 1 may fail." in third.argosy(*for_servers)
         yield Site([first, second, third], node, planes.start_web(first), for_servers, for_nodes)
 
 
@@ -166,19 +166,19 @@ def test_invalid_commands_are_rejected_and_leave_nothing(site: Site) -> None:
         ((*joining, site.for_nodes[-1]), "is not a control-plane token"),
         ((*joining, token[:-64] + "0" * 64), "does not decrypt the cluster's keys"),
         ((*joining, join_line(first, "--server", "--ttl", "1ms")[-1]), "unknown or has expired"),
-        ((*joining, token, "--port", "7443"), "--port: with --join"),
+        ((*joining, token, "--port", "7443"), "--port cannot be combined with --join"),
         (("join", ADDRESS, "--token", token), "is a control-plane token"),
-        (("server", "--virtual-ip", VIRTUAL_IP), "a machine has that address"),
+        (("server", "--virtual-ip", VIRTUAL_IP), "the address is already in use"),
         (("server", "--virtual-ip", "10.8.0.1"), "not in this machine's subnet"),
     ]
     for done, (_, message) in zip(stranger.in_turn(*(line for line, _ in cases)), cases, strict=True):
         assert done.code == 1 and message in done.said and not done.exists, done
     cases = [
-        (("store", "add"), "`argosy server --join` adds one"),
-        (("store", "replace", "etcd-2"), "`argosy server --join` adds one"),
+        (("store", "add"), "add one with `argosy server --join`"),
+        (("store", "replace", "etcd-2"), "add one with `argosy server --join`"),
         (("store", "remove", "etcd-1"), "is this machine's"),
-        (("store", "remove", "etcd-2"), f"` on {second.ip} makes that machine leave"),
-        (("server", "--virtual-ip", "10.9.0.101"), "and keeps it"),
+        (("store", "remove", "etcd-2"), f"` on {second.ip} to make that machine leave"),
+        (("server", "--virtual-ip", "10.9.0.101"), "which cannot change"),
     ]
     for done, (_, message) in zip(first.in_turn(*(line for line, _ in cases)), cases, strict=True):
         assert done.code == 1 and message in done.said, done
@@ -194,7 +194,7 @@ def test_dead_control_plane_is_replaced(site: Site) -> None:
     line = join_line(third, "--server")
     cluster_of(second).eventually(lambda: second.run(clients.newest(), "version", check=False).returncode == 0)
     assert "`argosy store remove etcd-1 " in first.refused(*line)
-    assert "the store has 2, of which none may fail" in second.argosy("store", "remove", "etcd-1")
+    assert "etcd has 2 members, of which none may fail" in second.argosy("store", "remove", "etcd-1")
     first.argosy(*line)
     await_served_by(site.planes)
     assert cluster_of(first).get("secret", "sealed")
@@ -207,7 +207,7 @@ def test_control_planes_leave_one_by_one(site: Site) -> None:
     load = site.load(last)
     with load.running():
         for item in site.without(last):
-            assert "go on without this one" in item.argosy("down")
+            assert "continue without this one" in item.argosy("down")
             staying.remove(item)
             await_served_by(staying)
             assert VIRTUAL_IP not in item.run("ip", "addr").stdout
@@ -215,4 +215,4 @@ def test_control_planes_leave_one_by_one(site: Site) -> None:
     assert states(last) == {last.ip: "Ready"}
     last.argosy("stop")
     last.argosy("start")
-    assert "go on without" not in last.argosy("down")
+    assert "continue without" not in last.argosy("down")

@@ -68,7 +68,7 @@ def test_single_server_is_scaled_out_and_restored_after_total_loss(machines: lis
     """Follows docs/guides/operating/machines.md, with an etcd member that was replaced and has an unusual port."""
     first, second, node = machines
     first.argosy("server", "--stores", "3")
-    assert "one address first" in first.refused("token", "create", "--server")
+    assert "need a shared endpoint" in first.refused("token", "create", "--server")
     node.argosy(*join_line(first), "--node-name", "node")
     for member in ("etcd-1", "etcd-2"):
         first.argosy("store", "remove", member)
@@ -77,9 +77,9 @@ def test_single_server_is_scaled_out_and_restored_after_total_loss(machines: lis
     cluster_of(first).wait("pod/diary", "condition=Ready", timeout_s=90.0)
     cluster_of(first).exec("diary", "sh", "-c", "echo first >/data/day")
 
-    assert "nodes that have joined" in first.argosy("server", "--virtual-ip", VIRTUAL_IP)
+    assert "nodes that already joined" in first.argosy("server", "--virtual-ip", VIRTUAL_IP)
     second.argosy(*join_line(first, "--server"))
-    assert f"finds its cluster at {VIRTUAL_IP}:6443" in node.argosy(*join_line(second))
+    assert f"now connects to its cluster at {VIRTUAL_IP}:6443" in node.argosy(*join_line(second))
     await_diary(second)
 
     backup, volumes = tmp_path / "backup", tmp_path / "volumes.tar"
@@ -87,7 +87,7 @@ def test_single_server_is_scaled_out_and_restored_after_total_loss(machines: lis
     second.argosy("backup", str(backup))
     node.run("tar", "-C", folder, "--numeric-owner", "-cf", str(volumes), "local-path")
     lose(second)
-    assert "--force removes it anyway" in first.refused("down")
+    assert "use --force to remove it anyway" in first.refused("down")
     first.argosy("down", "--force")
     lose(node)
 
@@ -98,7 +98,7 @@ def test_single_server_is_scaled_out_and_restored_after_total_loss(machines: lis
     second.argosy(*join_line(first, "--server"))
     await_served_by([first, second])
     stranger = Machine(node.number, node.namespace, f"{node.name}-x", node.kubeconfig)
-    assert "must be gone first" in stranger.refused("restore", str(backup))
+    assert "shut down the original cluster's control planes first" in stranger.refused("restore", str(backup))
 
 
 def test_external_load_balancer_is_the_control_plane_endpoint(machines: list[Machine]) -> None:

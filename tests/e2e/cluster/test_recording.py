@@ -34,7 +34,7 @@ def test_recording_captures_a_deleted_pod_and_faults(cluster: Cluster, tmp_path:
     path = tmp_path / "run.jsonl.gz"
     namespaces.create(cluster, SPACE)
     cluster.argosy("record start")
-    assert "is being recorded already" in cluster.argosy("record start", check=False)
+    assert "is already being recorded" in cluster.argosy("record start", check=False)
     cluster.kubectl("run", "talker", "-n", SPACE, "--image=busybox:1.35", "--", "sh", "-c", SCRIPT)
     cluster.wait("pod/talker", "condition=Ready", "-n", SPACE)
     cluster.eventually(lambda: cluster.kubectl("logs", "talker", "-n", SPACE))

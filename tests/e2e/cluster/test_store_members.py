@@ -34,7 +34,7 @@ def is_anew(cluster: Cluster, former_pid: int) -> bool:
 def test_etcd_scales_up_and_down_under_load_without_losing_writes(one: Cluster) -> None:
     server = one.processes()["apiserver-1"].pid
     with Stream(one, "members") as stream:
-        assert "the store has 2, of which none may fail" in one.argosy("store add")
+        assert "etcd has 2 members, of which none may fail" in one.argosy("store add")
         one.argosy("store add")
         assert members(one) == ["etcd-1", "etcd-2", "etcd-3"]
         stream.flows()

@@ -110,7 +110,7 @@ def test_up_reapplies_an_unchanged_and_a_changed_config_file(small: Cluster, con
     assert seen() == ("back", "", "2") and small.processes() == before
     manifest.write_text(manifest.read_text().replace("'2'", "[]"))
     said = small.argosy("up", check=False)
-    assert f"{manifest} line 1: ConfigMap one is refused: " in said, said
+    assert f"{manifest} line 1: ConfigMap one was rejected: " in said, said
     manifest.unlink()
 
 
@@ -129,7 +129,7 @@ def test_stop_and_start_preserve_objects_and_restart_pods(small: Cluster) -> Non
     small.eventually(lambda: "begun" in small.exec("saver", "cat", "/data/log"))
     small.argosy("stop")
     assert not launch.is_running(Layout(small.name))
-    assert "does not run" in small.argosy("stop")
+    assert "is not running" in small.argosy("stop")
     small.argosy("start")
     assert small.get("pod", "saver")["status"]["containerStatuses"][0]["restartCount"] == 1
     small.exec("saver", "true")  # `start` has not returned on the status from before the stop.

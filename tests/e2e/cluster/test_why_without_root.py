@@ -34,15 +34,15 @@ def why(user: User, *words: str) -> tuple[int, str]:
 @pytest.mark.parametrize(
     ("words", "code", "said"),
     [
-        ("", 0, "All is well in the namespace shop"),
+        ("", 0, "Everything is healthy in the namespace shop"),
         (f"Deployments.v1.apps WEB --name {NAME}", 0, "deployment/web in shop is well: 1 of 1 pod ready"),
-        ("po,svc -A", 0, "All pods and services are well in the cluster."),
+        ("po,svc -A", 0, "All pods and services are healthy in the cluster."),
         (f"deploy/web -n default --context argosy-{NAME}", 1, "argosy why deployment/web -n shop\n"),
         ("-n shpo", 1, "did you mean shop?"),
         ("pod/a,b=c", 1, "it does not exist\n    there is: web-"),
         ("pod/..", 1, "it does not exist"),
         ("deplyment/web", 2, "no resource type deplyment; did you mean deployment?"),
-        ("pod/web -A", 2, "neither -n nor a name"),
+        ("pod/web -A", 2, "cannot be combined with -n or an object name"),
         ("--name other", 2, "no cluster 'other' runs"),
     ],
 )
@@ -75,10 +75,10 @@ def test_why_with_a_view_only_token_reports_what_it_cannot_check(user: User) -> 
 
 def test_why_finds_a_cluster_by_name_without_a_kubeconfig(user: User) -> None:
     line = ["env", f"KUBECONFIG={user.home}/none", sys.executable, "-m", "argosy.cli", "why", "--name", NAME]
-    assert "All is well" in user.type(*line).stdout
+    assert "Everything is healthy" in user.type(*line).stdout
 
 
 def test_why_reports_an_unreachable_api_server(user: User) -> None:
     user.argosy("stop")
     code, printed = why(user)
-    assert code == 2 and f"the API server does not answer; `argosy status --name {NAME}`" in printed
+    assert code == 2 and f"the API server does not respond; run `argosy status --name {NAME}`" in printed

@@ -115,7 +115,7 @@ def test_full_etcd_disk_rejects_writes_and_loses_nothing(pair: Cluster) -> None:
         with pair.chaos.fill_disk("etcd-1"):
             pair.eventually(lambda: any("database space exceeded" in text for text in stream.refused))
             pair.kubectl("get", "nodes")
-            assert "takes no writes: no space on the disk of etcd-1" in pair.argosy("status")
+            assert "rejects writes: no space on the disk of etcd-1" in pair.argosy("status")
         stream.flows()
     assert not stream.lost()
 
@@ -172,7 +172,7 @@ def test_random_faults_are_replayable_and_end_healed(pair: Cluster) -> None:
     first, second, status = in_turn(pair, dry, dry, "chaos status")
     planned = first.printed
     assert planned == second.printed
-    assert "No fault is in force" in status.printed
+    assert "No active faults" in status.printed
     assert pids(pair) == before
     done, status = in_turn(pair, line, "chaos status")
     printed = done.printed
@@ -180,8 +180,8 @@ def test_random_faults_are_replayable_and_end_healed(pair: Cluster) -> None:
     *said, over = printed.removeprefix(planned).splitlines()
     failed = [text for text in said if re.match(r" *[0-9.]+ s  skipped ", text)]
     assert len(said) == 3 and len(failed) <= 1, printed
-    assert over == "Over; its faults are healed."
-    assert "No fault is in force" in status.printed
+    assert over == "Done; the injected faults are healed."
+    assert "No active faults" in status.printed
     pair.eventually(lambda: all(item.healthy for item in pair.processes().values()))
 
 
@@ -222,7 +222,7 @@ def test_faults_outlive_the_supervisor_and_heal_without_it(pair: Cluster) -> Non
     )
     assert "Healed: node-1 | etcd-1." in pair.argosy("chaos heal")
     said = pair.argosy("up", "--node-disk", "2Gi", check=False)
-    assert "is there with other disks than --node-disk asks for" in said
+    assert "already exists with a different --node-disk" in said
     pair.argosy("up", "--no-uplink", "--node-disk", "768Mi")
     pair.eventually(lambda: all(item.healthy for item in pair.processes().values()))
 

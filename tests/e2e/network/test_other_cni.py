@@ -141,7 +141,7 @@ def test_joined_machine_sets_up_no_cni_or_kube_proxy(tmp_path: Path) -> None:
         untouched = node.network()
         token = server.argosy("server", "--cni", "none").partition("--token ")[2].split()[0]
         said = node.argosy("join", f"{server.ip}:6443", "--token", token, "--node-name", "n", "--proxy-mode", "none")
-        assert "Nodes are Ready once a network plug-in runs" in said and "no Service answers" in said
+        assert "Nodes become Ready once a CNI plugin runs" in said and "no Service works" in said
         assert node.network() == untouched and "n/proxy" not in node.argosy("status")
         cluster = Cluster(server.name, server.kubeconfig, clients.newest())
         cluster.apply(json.loads(json.dumps(stand_in()).replace("172.30.", "10.244.")), pod("web", "n"))

@@ -57,11 +57,11 @@ def test_groups_are_cut_off_from_each_other(
 @pytest.mark.parametrize(
     ("settings", "said"),
     [
-        ({}, "either components, with or without --from, or --groups a,b:c"),
+        ({}, r"pass either components \(optionally with --from\) or --groups a,b:c"),
         ({"targets": ["etcd-1"], "groups": "etcd-1:etcd-2"}, "either components"),
-        ({"from_": ["etcd-1"], "groups": "etcd-1:etcd-2"}, "--from goes with components, not with --groups"),
-        ({"groups": "etcd-1"}, "--groups etcd-1: two at least"),
-        ({"groups": "etcd-1,etcd-2"}, "--groups etcd-1,etcd-2: two at least"),
+        ({"from_": ["etcd-1"], "groups": "etcd-1:etcd-2"}, "--from cannot be combined with --groups"),
+        ({"groups": "etcd-1"}, "--groups etcd-1: expected at least two groups"),
+        ({"groups": "etcd-1,etcd-2"}, "--groups etcd-1,etcd-2: expected at least two groups"),
         ({"groups": "etcd-1:"}, "--groups etcd-1:: a group is empty"),
         ({"groups": ":"}, "--groups :: a group is empty"),
         ({"groups": "etcd-1:,:etcd-2"}, "--groups etcd-1:,:etcd-2: a group is empty"),
@@ -70,9 +70,9 @@ def test_groups_are_cut_off_from_each_other(
         ({"groups": "etcd-1:etcd-2,etcd-1"}, "etcd-1 cannot be cut off from itself"),
         ({"groups": "apiserver-1:dns"}, "cp-1 cannot be cut off from itself"),
         ({"groups": "etcd-1:supervisor"}, "supervisor is not on the cluster's LAN"),
-        ({"targets": ["etcd-1"], "from_": [","]}, "--from ,: nobody is named"),
+        ({"targets": ["etcd-1"], "from_": [","]}, "--from ,: names no component"),
         ({"targets": ["etcd-1"], "from_": ["etcd-9"]}, "no component 'etcd-9'"),
-        ({"groups": "etcd-1:etcd-2", "for_": "soon"}, "--for soon: a duration"),
+        ({"groups": "etcd-1:etcd-2", "for_": "soon"}, "--for soon: expected a duration"),
     ],
 )
 def test_bad_groups_are_refused_by_name(
@@ -156,10 +156,10 @@ def test_a_dry_run_says_what_would_be_and_does_nothing(
     before = (links_of(layout, lan), files(layout), cluster.all_processes("etcd-1"))
     command(layout.name)
     first, *steps = capsys.readouterr().out.splitlines()
-    assert first.startswith("Would be: ") and said in first
+    assert first.startswith("Dry run: ") and said in first
     assert any(step in line for line in steps), steps
     commands.status(layout.name)
-    assert capsys.readouterr().out == "No fault is in force.\n"
+    assert capsys.readouterr().out == "No active faults.\n"
     assert (links_of(layout, lan), files(layout), cluster.all_processes("etcd-1")) == before
     assert process.poll() is None
     for pid, _ in cluster.all_processes("etcd-1"):

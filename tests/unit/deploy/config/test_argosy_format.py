@@ -97,14 +97,14 @@ faults: [{kind: delay, targets: [front], for_s: 10, settings: {delay_ms: 5}}]
 @pytest.mark.parametrize(
     ("text", "complaint"),
     [
-        ("nodes: [{cpu: 2}]", r"own.yaml line 3, nodes\[0\].cpu: there is no such field; did you mean cpus\?"),
-        ("nodes: [{memory: lots}]", "'lots': a size such as 512Mi or 4Gi is wanted"),
-        ("nodes: [{name: a, count: 2}]", "a name is for one node only"),
-        ("nodes: [{name: a}, {name: a}]", "there is another node 'a'"),
+        ("nodes: [{cpu: 2}]", r"own.yaml line 3, nodes\[0\].cpu: unknown field; did you mean cpus\?"),
+        ("nodes: [{memory: lots}]", "'lots': expected a size such as 512Mi or 4Gi"),
+        ("nodes: [{name: a, count: 2}]", "a named node cannot have a count above 1"),
+        ("nodes: [{name: a}, {name: a}]", "duplicate node name 'a'"),
         ("nodes: [{name: etcd-1}]", "reserved for another cluster component"),
-        ("nodeGroups: [{name: a, min: 3, max: 1}]", r"nodeGroups\[0\]: min is above max"),
+        ("nodeGroups: [{name: a, min: 3, max: 1}]", r"nodeGroups\[0\]: min must not exceed max"),
         ("stores: 2", "2: 1 or 3 or 5 is wanted"),
-        ("port: many", "a number is wanted"),
+        ("port: many", "expected a number"),
         ("ports: [x]", "PORT:NODE_PORT"),
     ],
 )

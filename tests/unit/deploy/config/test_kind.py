@@ -196,27 +196,27 @@ def test_other_kubernetes_version_warns_once() -> None:
 @pytest.mark.parametrize(
     ("text", "complaint"),
     [
-        ("nodez: []", "kind.yaml line 3, nodez: there is no such field; did you mean nodes?"),
-        ("nodes: [{roll: worker}]", r"nodes\[0\].roll: there is no such field; did you mean role\?"),
+        ("nodez: []", "kind.yaml line 3, nodez: unknown field; did you mean nodes?"),
+        ("nodes: [{roll: worker}]", r"nodes\[0\].roll: unknown field; did you mean role\?"),
         ("nodes: [{role: master}]", r"nodes\[0\].role: 'master': control-plane or worker is wanted"),
-        ("nodes: [{role: worker}]", "one node at least has the role control-plane"),
-        ("nodes: [{labels: {ready: [a]}}]", "text is wanted, not a list"),
+        ("nodes: [{role: worker}]", "at least one node must have the role control-plane"),
+        ("nodes: [{labels: {ready: [a]}}]", "expected a string, got a list"),
         ("nodes: [{extraPortMappings: [{containerPort: 99999, hostPort: 1}]}]", "99999: -1 to 65535 is wanted"),
         ("nodes: [{extraPortMappings: [{containerPort: 80}]}]", "hostPort is missing"),
-        ("nodes: [{extraPortMappings: [{containerPort: 80, hostPort: 0}]}]", "left to chance"),
+        ("nodes: [{extraPortMappings: [{containerPort: 80, hostPort: 0}]}]", "random ports are not supported"),
         ("nodes: [{extraMounts: [{hostPath: /x}]}]", r"extraMounts\[0\]: containerPath is missing"),
-        ("networking: {kubeProxyMode: ipvs}", "iptables or nftables; --skip-unsupported starts without it"),
-        ("networking: {podSubnet: here}", "'here': a range such as"),
-        ("featureGates: {DRADeviceTaintRules: true}", "there is no feature DRADeviceTaintRules in Argosy"),
-        ("featureGates: {DRAPartitionableDevices: false}", "DRAPartitionableDevices is part of Argosy"),
+        ("networking: {kubeProxyMode: ipvs}", "iptables or nftables; pass --skip-unsupported to start without it"),
+        ("networking: {podSubnet: here}", "'here': expected a CIDR such as"),
+        ("featureGates: {DRADeviceTaintRules: true}", "does not implement the feature DRADeviceTaintRules"),
+        ("featureGates: {DRAPartitionableDevices: false}", "DRAPartitionableDevices is always enabled"),
         ("runtimeConfig: {nope.io/v1: 'true'}", "nope.io/v1 is not served by Argosy"),
-        ("kubeadmConfigPatches: ['kind: Nonsense']", "kubeadm has no Nonsense"),
-        ("kubeadmConfigPatchesJSON6902: [{kind: x}]", "JSON patches are not taken"),
-        ("containerdConfigPatches: ['plugins = 3']", "plugins: a table is wanted, not 3"),
+        ("kubeadmConfigPatches: ['kind: Nonsense']", "unknown kubeadm kind Nonsense"),
+        ("kubeadmConfigPatchesJSON6902: [{kind: x}]", "JSON patches are not supported"),
+        ("containerdConfigPatches: ['plugins = 3']", "plugins: expected a table, got 3"),
         pytest.param(f"containerdConfigPatches: ['a = {'[' * 3000}']", "nested too deeply", id="deep TOML arrays"),
         pytest.param(f"containerdConfigPatches: ['{'a.' * 1100}a = 1']", "nested too deeply", id="deep TOML keys"),
-        ("containerdConfigPatches: ['[x']", r"containerdConfigPatches\[0\]: no TOML"),
-        ("name: dev\nname: dev", "line 4, name: is there a second time, after line 3"),
+        ("containerdConfigPatches: ['[x']", r"containerdConfigPatches\[0\]: invalid TOML"),
+        ("name: dev\nname: dev", "line 4, name: duplicate key, first set on line 3"),
         ("nodes: [", "invalid YAML"),
         ("name: UPPER", "name: 'UPPER': a name has"),
     ],
@@ -240,7 +240,7 @@ def test_all_errors_are_reported_together() -> None:
 def test_unsupported_settings_can_be_skipped() -> None:
     wanted = read("networking: {kubeProxyMode: ipvs}\nfeatureGates: {GangScheduling: true}", skip=True)
     assert [note.rpartition("; ")[2] for note in wanted.notes] == ["left out"] * 2
-    with pytest.raises(Mistake, match="no such field"):
+    with pytest.raises(Mistake, match="unknown field"):
         read("nodez: []", skip=True)
 
 
@@ -320,4 +320,4 @@ def test_mistakes_that_aliases_repeat_are_listed_up_to_a_limit() -> None:
     fields = ", ".join(f"k{at}: 1" for at in range(200))
     with pytest.raises(Mistake) as raised:
         read(f"nodes: [&a {{{fields}}}{', *a' * 200}]")
-    assert str(raised.value).count("there is no such field") == 100
+    assert str(raised.value).count("unknown field") == 100

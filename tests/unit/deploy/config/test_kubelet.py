@@ -42,10 +42,10 @@ def test_reserved_memory_is_written_as_the_kubelets_flag() -> None:
     ("text", "complaint"),
     [
         (HEAD + "maxpods: 7", "line 3, maxpods: Argosy has no such setting (7); did you mean maxPods?"),
-        (HEAD + "featureGates: {Warp: true}", "line 3, featureGates: there is no feature Warp in Argosy"),
+        (HEAD + "featureGates: {Warp: true}", "line 3, featureGates: Argosy does not implement the feature Warp"),
         ("kind: Cluster\nnodes: []", "line 1, kind: 'Cluster': KubeletConfiguration is wanted"),
         ("reservedMemory: [{numaNode: 0}]", "reservedMemory[0]: limits is missing"),
-        ("- maxPods", "the fields of a KubeletConfiguration are wanted, such as maxPods"),
+        ("- maxPods", "expected the fields of a KubeletConfiguration, such as maxPods"),
     ],
 )
 def test_invalid_kubelet_config_is_rejected_with_its_line(text: str, complaint: str) -> None:

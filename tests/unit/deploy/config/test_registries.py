@@ -81,14 +81,14 @@ def test_a_rewrite_of_whole_names_is_a_path() -> None:
     [
         ("mirrors: {a: {endpoints: []}}", "did you mean endpoint?"),
         ("mirrors: {a: {endpoint: ['ftp://x']}}", "'ftp://x': a URL such as"),
-        ("mirrors: {a/b: {endpoint: ['http://x']}}", "a registry's name is wanted"),
+        ("mirrors: {a/b: {endpoint: ['http://x']}}", "expected a registry name"),
         (
             'mirrors: {a: {endpoint: [x.y], rewrite: {"^rancher/(.*)": "x/$1"}}}',
-            "mirrors.a.rewrite: containerd can put",
+            "mirrors.a.rewrite: containerd supports only rewrites",
         ),
         ("configs: {a: {tls: {ca_file: /nope}}}", "configs.a.tls.ca_file: /nope: No such file"),
-        ("configs: {a: {tls: {cert_file: /etc/hosts}}}", "cert_file and key_file go together"),
-        ("configs: {a: {auth: {username: 1}}}", "text is wanted"),
+        ("configs: {a: {tls: {cert_file: /etc/hosts}}}", "cert_file and key_file must be set together"),
+        ("configs: {a: {auth: {username: 1}}}", "expected a string"),
     ],
 )
 def test_settings_unsupported_by_containerd_are_rejected(text: str, complaint: str) -> None:

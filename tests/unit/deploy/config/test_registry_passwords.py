@@ -31,5 +31,5 @@ def test_a_registry_with_a_password_keeps_the_mirrors_of_all() -> None:
 
 
 def test_an_identity_token_is_refused() -> None:
-    with pytest.raises(ValueError, match=r"no identity token for a\.test: put it into a pull secret"):
+    with pytest.raises(ValueError, match=r"not accept an identity token for a\.test: put it in an image pull secret"):
         with_headers({}, {"a.test": {"identitytoken": "t"}})

@@ -13,9 +13,9 @@ from argosy.deploy.spec.cluster import ClusterConfig
 @pytest.mark.parametrize(
     ("config", "complaint"),
     [
-        (ClusterConfig("demo", api_only=True, address="127.0.0.1"), "is an API only"),
+        (ClusterConfig("demo", api_only=True, address="127.0.0.1"), "is API-only"),
         (ClusterConfig("demo", apiservers=0, address="192.0.2.2"), "its control plane on another machine"),
-        (ClusterConfig("demo", address="192.0.2.1"), "is one of several machines"),
+        (ClusterConfig("demo", address="192.0.2.1"), "spans several machines"),
     ],
     ids=["api-only", "joined", "server"],
 )

@@ -27,7 +27,7 @@ def test_each_api_server_gets_the_policy_and_a_log_of_its_own(layout, config, tm
     audit.check_same(str(file), layout)
     audit.check_same("", layout)
     file.write_text(POLICY + "omitManagedFields: true\n")
-    with pytest.raises(ValueError, match="with another audit policy"):
+    with pytest.raises(ValueError, match="with a different audit policy"):
         audit.check_same(str(file), layout)
 
 

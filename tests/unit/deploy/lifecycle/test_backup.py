@@ -55,7 +55,7 @@ def test_directory_tree_round_trips(tmp_path: Path) -> None:
 
 def test_nothing_stays_of_a_backup_that_fails(tmp_path: Path) -> None:
     with (
-        pytest.raises(BackupError, match=r"store.db: 3 bytes came of 5"),
+        pytest.raises(BackupError, match=r"store.db: got 3 bytes, expected 5"),
         archive.create(str(tmp_path / "b"), ABOUT) as writer,
         writer.sized("store.db", 5) as file,
     ):
@@ -65,7 +65,7 @@ def test_nothing_stays_of_a_backup_that_fails(tmp_path: Path) -> None:
 
 def test_no_file_is_replaced(tmp_path: Path) -> None:
     (tmp_path / "b").write_text("mine")
-    with pytest.raises(BackupError, match="is there already"), archive.create(str(tmp_path / "b"), ABOUT):
+    with pytest.raises(BackupError, match="already exists"), archive.create(str(tmp_path / "b"), ABOUT):
         pass
     assert (tmp_path / "b").read_text() == "mine"
 
@@ -94,10 +94,10 @@ def about(number: int = archive.FORMAT) -> tuple[tarfile.TarInfo, bytes]:
 @pytest.mark.parametrize(
     ("data", "said"),
     [
-        (b"", "is no backup"),
-        (b"hello" * 1000, "is no backup"),
-        (packed(member("other")), "is no backup"),
-        (packed(about()), "is cut short"),
+        (b"", "is not a backup"),
+        (b"hello" * 1000, "is not a backup"),
+        (packed(member("other")), "is not a backup"),
+        (packed(about()), "is truncated"),
         (packed(about(), member("pki/ca.key", b"k" * 4000), member(archive.END))[:3000], "is damaged"),
         (packed(about(archive.FORMAT + 1), member(archive.END)), "was made by Argosy 99.0"),
         (packed(member(archive.ABOUT, b"{}"), member(archive.END)), "is damaged"),
@@ -126,7 +126,7 @@ def test_nothing_is_written_outside_of_the_folder(
     (tmp_path / "secret").write_text("s")
     (tmp_path / "state").mkdir()
     backup = Reader(str(tmp_path / "b"))
-    with pytest.raises(BackupError, match="leads out of the cluster's folder"):
+    with pytest.raises(BackupError, match="points outside the cluster's directory"):
         backup.extract(str(tmp_path / "state"), lambda name: name not in (archive.ABOUT, archive.END))
     assert not (tmp_path / "out").exists()
 

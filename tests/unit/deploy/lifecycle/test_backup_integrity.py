@@ -154,7 +154,7 @@ def test_a_file_that_appears_meanwhile_is_not_replaced(
 
     if not has_hard_links:
         monkeypatch.setattr(os, "link", refuse)
-    with pytest.raises(BackupError, match="is there already"), archive.create(str(tmp_path / "b"), ABOUT):
+    with pytest.raises(BackupError, match="already exists"), archive.create(str(tmp_path / "b"), ABOUT):
         overtake()
     with closing(Reader(str(tmp_path / "b"))) as backup:
         assert (backup.read("first"), os.listdir(tmp_path)) == (b"1", ["b"])

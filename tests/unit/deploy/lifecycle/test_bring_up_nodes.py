@@ -34,7 +34,7 @@ def test_wait_ends_as_soon_as_the_last_node_is_usable(late: JsonObject) -> None:
         api.put("nodes", node("a"))
         api.put("nodes", late)
         client = await api.client(MemoryNetwork(SeededRng(1)).host("one"))
-        with pytest.raises(NotUp, match="not all of a, b are Ready: not within 5 s"):
+        with pytest.raises(NotUp, match="not all of a, b are Ready: timed out after 5 s"):
             await wait_nodes(client, ["a", "b"], 5.0, ["over"])
         waiting = asyncio.create_task(wait_nodes(client, ["a", "b"], 5.0, ["over"]))
         await asyncio.sleep(1.0)

@@ -92,7 +92,8 @@ async def test_failed_drain_restores_the_nodes_cordon_state(cluster: Cluster, *,
     await cluster.create(BUDGETS, budget(maxUnavailable=0))
     await cluster.patch("nodes", "a", {"spec": {"unschedulable": before}})
     await cluster.settle()
-    said = r"a stays, as it is not drained after 60 s: pod default/web-.*The disruption budget web needs 3 healthy"
+    said = r"a was kept because the drain timed out after 60 s: pod default/web-"
+    said += r".*The disruption budget web needs 3 healthy"
     with pytest.raises(DrainError, match=said):
         await drain(cluster.client, "a", TIMEOUT_S)
     assert "a" in await places(cluster, "web")
@@ -119,7 +120,7 @@ async def test_drain_waits_for_load_balancer_addresses_to_move(cluster: Cluster)
     annotations = {lb.HELD_ANNOTATION: "10.77.200.1"}
     kind = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease"}
     await cluster.create(LEASES, {**kind, "metadata": {**about, "annotations": annotations}, "spec": {}})
-    with pytest.raises(DrainError, match=r"it still answers for 10\.77\.200\.1"):
+    with pytest.raises(DrainError, match=r"it still holds the load balancer addresses 10\.77\.200\.1"):
         await drain(cluster.client, "a", TIMEOUT_S)
     draining = cluster.start(drain(cluster.client, "a", TIMEOUT_S))
     await cluster.settle(10)

@@ -52,7 +52,7 @@ def test_export_of_a_broken_cluster_lists_what_is_missing(
     assert files["cluster.json"].read_text() == '{"registries": ["a=https://…@host"]'
     assert set(json.loads(files["missing.json"].read_text())) == {"status.txt", "objects/"}
     assert {(path.stat().st_uid, path.stat().st_gid) for path in (folder, *folder.rglob("*"))} == {(1234, 1235)}
-    assert "missing.json says why" in capsys.readouterr().out
+    assert "(see missing.json)" in capsys.readouterr().out
     with pytest.raises(export.ExportError, match="is not empty"):
         logs(str(folder), broken.name)
 

@@ -34,7 +34,7 @@ def test_namespaces_and_crds_are_applied_first(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "complaint"),
     [
-        ("just text", "a.yaml line 1: no object: apiVersion and kind are wanted"),
+        ("just text", "a.yaml line 1: not a Kubernetes object: apiVersion and kind are required"),
         ("apiVersion: v1\nkind: Pod\n", "a.yaml line 1: Pod has no metadata.name"),
         ("apiVersion: v1\nkind: [Pod]\nmetadata: {name: a}\n", "kind must be a string"),
         ("apiVersion: v1\nkind: Pod\nmetadata: {name: n}\n", "name must be a string; put it in quotes"),

@@ -66,4 +66,4 @@ def test_node_crash_and_unrecordable_sources_are_recorded(layout: Layout, config
     ]
     gaps = {line["what"]: line["text"] for line in lines if line["type"] == "gap"}
     assert list(gaps) == ["objects", "logs", "authors"]
-    assert gaps["logs"].endswith("do not run on this machine: elsewhere")
+    assert gaps["logs"].endswith("run on other machines: elsewhere")

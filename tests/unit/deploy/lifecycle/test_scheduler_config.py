@@ -19,7 +19,7 @@ def test_scheduler_config_is_stored_with_its_certificates(layout, config, tmp_pa
     given.write_text(f"{HEAD}extenders: [{{urlPrefix: 'https://localhost', tlsConfig: {{caFile: {ca}}}}}]")
     stops = []
     made = scheduler_file.install(str(given), layout, config, lambda: stops.append(1))
-    assert "https://localhost is not this machine" in capsys.readouterr().out
+    assert "https://localhost does not reach this machine" in capsys.readouterr().out
     assert scheduler_file.install(str(given), layout, made, lambda: stops.append(2)) == made and stops == [1]
     scheduler_file.check_same(str(given), layout, made)
     ca.unlink()
@@ -27,16 +27,16 @@ def test_scheduler_config_is_stored_with_its_certificates(layout, config, tmp_pa
     assert len(file.load(kept).extenders[0].tls.get_ca_certs()) == 1 and os.stat(kept).st_mode & 0o777 == 0o600
     assert kept in dict(cluster_files.files(layout, made)).values()
     given.write_text(HEAD)
-    with pytest.raises(ValueError, match="is there with another --scheduler-config"):
+    with pytest.raises(ValueError, match="already exists with a different --scheduler-config"):
         scheduler_file.check_same(str(given), layout, made)
-    with pytest.raises(ValueError, match="leave one of them out"):
+    with pytest.raises(ValueError, match="cannot be combined with --flag"):
         scheduler_file.install(str(given), layout, replace(config, flags={"scheduler-1": ["--config=/other"]}))
 
 
 def test_a_bad_file_is_refused_before_anything_starts(layout, config, tmp_path):
     given = tmp_path / "s.yaml"
     given.write_text(HEAD + "profile: []")
-    with pytest.raises(ValueError, match="line 3, profile: there is no such field"):
+    with pytest.raises(ValueError, match="line 3, profile: unknown field"):
         scheduler_file.install(str(given), layout, config)
-    with pytest.raises(ValueError, match="line 3, profile: there is no such field"):
+    with pytest.raises(ValueError, match="line 3, profile: unknown field"):
         process_flags.read([f"scheduler:--config={given}"])

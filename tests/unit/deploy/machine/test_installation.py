@@ -52,7 +52,7 @@ def test_existing_policy_rc_d_is_preserved(apt: Path) -> None:
 
 def test_installation_that_would_remove_a_package_is_refused(apt: Path) -> None:
     (apt / "simulated").write_text("Remv busybox [1.35]\nRemv containerd.io [1.7]\nInst containerd (1.6)\n")
-    with pytest.raises(installation.InstallationError, match=r"^containerd\.io would have to be removed"):
+    with pytest.raises(installation.InstallationError, match=r"^installing would remove containerd\.io,"):
         installation.install(["containerd"])
     assert "apt-get -q -y" not in (apt / "calls").read_text()
 

@@ -33,7 +33,7 @@ def test_distributions(tmp_path: Path, text: str, family: str) -> None:
 def test_every_distribution_has_a_name_for_all_that_clusters_need() -> None:
     wanted = (*packages.NODES, *packages.UPLINK, *packages.OPTIONAL, *packages.RUNTIMES)
     assert packages.names(["ip", "conntrack"], "fedora") == ["conntrack-tools", "iproute"]
-    assert packages.names(["ip", "the CNI plug-ins"], "") == ["containernetworking-plugins", "iproute2"]
+    assert packages.names(["ip", "the CNI plugins"], "") == ["containernetworking-plugins", "iproute2"]
     for names in packages.NAMES.values():
         assert len(names) in (1, len(packages.FAMILIES))
     for family in packages.FAMILIES:
@@ -45,6 +45,6 @@ def test_program_on_the_path_counts_as_installed(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(packages.programs, "find", lambda name: name if name in there else None)
     monkeypatch.setattr(packages, "CNI_BIN", ())
     monkeypatch.setattr(packages, "BUSYBOX", ())
-    assert packages.missing() == ["iptables-restore", "the CNI plug-ins", "a static busybox"]
+    assert packages.missing() == ["iptables-restore", "the CNI plugins", "a static busybox"]
     there.remove("runc")
     assert packages.missing()[0] == "crun"

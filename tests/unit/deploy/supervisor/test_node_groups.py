@@ -271,7 +271,7 @@ def test_node_group_flag_is_parsed() -> None:
     expected = NodeGroupConfig("gpu", 0, 5, 2.0, 1 << 30, ("a=b", "x.io/c=d"), ("k=v:NoSchedule", "t:NoExecute"))
     assert made == expected
     assert impossible_of(made) == ""
-    with pytest.raises(ValueError, match="another group"):
+    with pytest.raises(ValueError, match="duplicate group name"):
         node_groups(["a=0:1", "a=0:2"], 1)
 
 
@@ -286,17 +286,17 @@ def impossible_of(config: NodeGroupConfig) -> str:
     [
         ("small", "NAME=MIN:MAX"),
         ("small=1", "NAME=MIN:MAX"),
-        ("small=5:2", "MIN may not be above MAX"),
-        ("small=0:0", "MAX is between"),
-        ("small=0:9999", "MAX is between"),
+        ("small=5:2", "MIN must not exceed MAX"),
+        ("small=0:0", "MAX must be between"),
+        ("small=0:9999", "MAX must be between"),
         ("Small=0:1", "lower-case"),
         ("a-name-that-is-much-too-long=0:1", "20 characters"),
-        ("small=0:1,disk=1Gi", "not one of"),
-        ("small=0:1,cpus=many", "a number is wanted"),
+        ("small=0:1,disk=1Gi", "unknown or repeated"),
+        ("small=0:1,cpus=many", "expected a number"),
         ("small=0:1,cpus=-1", "--node-cpus"),
-        ("small=0:1,memory=1Mi", "128Mi at least"),
+        ("small=0:1,memory=1Mi", "at least 128Mi"),
         ("small=0:1,labels=a", "KEY=VALUE"),
-        ("small=0:1,labels=kubernetes.io/hostname=x", "may not give itself"),
+        ("small=0:1,labels=kubernetes.io/hostname=x", "may not set its own labels"),
         ("small=0:1,labels=a b=c", "label"),
         ("small=0:1,taints=k=v", "EFFECT"),
         ("small=0:1,taints=k=v:Never", "EFFECT"),

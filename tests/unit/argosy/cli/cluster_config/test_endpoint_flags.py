@@ -27,15 +27,15 @@ def test_an_endpoint_is_read(typed: str, meant: str) -> None:
 @pytest.mark.parametrize(
     ("config", "virtual_ip", "endpoint", "said"),
     [
-        (SERVER, "192.0.2.5", "api", "has one address"),
-        (SERVER, "api.example.org", "", "a name is given as --endpoint"),
-        (SERVER, "", "localhost", "other machines are to reach it"),
-        (SERVER, "", "api:65535", "at that port and the next"),
-        (SERVER, "", "bücher.example", "in ASCII"),
-        (SERVER, "", "192.0.2.300", "neither an address nor"),
+        (SERVER, "192.0.2.5", "api", "has one endpoint"),
+        (SERVER, "api.example.org", "", "use --endpoint for a hostname"),
+        (SERVER, "", "localhost", "must be reachable from other machines"),
+        (SERVER, "", "api:65535", "on that port and the next"),
+        (SERVER, "", "bücher.example", "an ASCII hostname"),
+        (SERVER, "", "192.0.2.300", "not an IP address or"),
         (replace(SERVER, stores=3), "", "api", "`argosy up --stores 1 --name unit`"),
         (replace(SERVER, stores=0, etcd_servers=("http://a:2379",)), "", "api", "not supported with --etcd-servers"),
-        (replace(SERVER, endpoint=Endpoint("api", 7443)), "", "other", "has its address, api:7443"),
+        (replace(SERVER, endpoint=Endpoint("api", 7443)), "", "other", "already has the endpoint api:7443"),
     ],
 )
 def test_invalid_endpoint_is_rejected(config: ClusterConfig, virtual_ip: str, endpoint: str, said: str) -> None:

@@ -56,7 +56,10 @@ def restored(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_command_is_translated_with_its_arguments(theirs: str, ours: list[str]) -> None:
     said = hint(shlex.split(theirs), {})
     assert re.findall(r"^    (.*)", said, re.MULTILINE) == ours
-    assert ("--retain is not needed" in said, "no --verbosity" in said) == ("--retain" in theirs, " -v" in theirs)
+    assert ("--retain is not needed" in said, "--verbosity are not" in said) == (
+        "--retain" in theirs,
+        " -v" in theirs,
+    )
     for line in ours:
         parse(f"argosy {line.removeprefix(ALL)} a" if line.startswith(ALL) else line)
 

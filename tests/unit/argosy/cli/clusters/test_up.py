@@ -115,19 +115,19 @@ def test_external_etcd_flags(up: Up) -> None:
 @pytest.mark.parametrize(
     ("flags", "complaint"),
     [
-        ("--stores 2", "--stores 2: 1, 3 or 5 members"),
+        ("--stores 2", "--stores 2: the number of etcd members must be 1, 3 or 5"),
         ("--apiservers 0", "--apiservers 0: between 1 and 5"),
         ("--nodes -1", "--nodes -1: between 0 and "),
         ("--hollow-nodes -1", "--hollow-nodes -1: between 0 and "),
-        ("--cni calico", "--cni calico: auto, vxlan or none; another plug-in is installed by its manifest"),
+        ("--cni calico", "--cni calico: must be auto, vxlan or none; to use another plugin, pass none"),
         ("--segments 0", "--segments 0: between 1 and 9"),
-        ("--proxy-mode ipvs", "--proxy-mode ipvs: iptables or nftables"),
+        ("--proxy-mode ipvs", "--proxy-mode ipvs: must be iptables, nftables, or none"),
         ("--ingress-port 65536", "--ingress-port 65536: between 1 and 65535"),
         ("--port 99999", "--port 99999: between 1 and 65535"),
         ("--registry a", "--registry a: HOST=URL"),
-        ("--node-cpus -1", "--node-cpus -1: a node needs 0.1 at least"),
-        ("--node-cpus 0.0001", "--node-cpus 0.0001: a node needs 0.1 at least"),
-        ("--node-memory 1", "--node-memory 1: a node needs 128Mi at least"),
+        ("--node-cpus -1", "--node-cpus -1: must be at least 0.1"),
+        ("--node-cpus 0.0001", "--node-cpus 0.0001: must be at least 0.1"),
+        ("--node-memory 1", "--node-memory 1: must be at least 128Mi"),
         ("--node-disk 1", "--node-disk 1: "),
         ("--store-disk 1", "--store-disk 1: "),
         ("--node-group big", "--node-group big: NAME=MIN:MAX"),
@@ -159,25 +159,28 @@ def test_existing_cluster_starts_with_its_saved_config(up: Up, existing: Callabl
     assert up(same) == config
     assert up("--stores 1") == replace(config, stores=1)
     for flags, complaint in (
-        ("--nodes 2", "is there with --nodes 1, not 2; `argosy node add"),
-        ("--stores 2", "--stores 2: 1, 3 or 5 members"),
-        ("--apiservers 2", "is there with --apiservers 1, not 2"),
-        ("--port 7001", "is there with --port 7000, not 7001; .*`argosy down --name unit` deletes this one with all"),
-        ("--hollow-nodes 0", "is there with --hollow-nodes 2, not 0"),
-        ("--etcd-servers http://10.0.0.1:2379", "is there with --etcd-servers of its own, not http"),
+        ("--nodes 2", "already exists with --nodes 1, not 2; run `argosy node add"),
+        ("--stores 2", "--stores 2: the number of etcd members must be 1, 3 or 5"),
+        ("--apiservers 2", "already exists with --apiservers 1, not 2"),
+        (
+            "--port 7001",
+            "already exists with --port 7000, not 7001; .*`argosy down --name unit` deletes this one with all",
+        ),
+        ("--hollow-nodes 0", "already exists with --hollow-nodes 2, not 0"),
+        ("--etcd-servers http://10.0.0.1:2379", "already exists with --etcd-servers .built-in., not http"),
         ("--cni none", "another --cni or none"),
         ("--segments 2", "another --segments or none"),
         ("--proxy-mode nftables", "another --proxy-mode or none"),
         ("--uplink", "another --uplink or none"),
         ("--ingress-port 65536", "--ingress-port 65536: between 1 and 65535"),
-        ("--flag autoscaler:--keda-scaling", "`argosy addons add keda --name unit` adds it"),
+        ("--flag autoscaler:--keda-scaling", "run `argosy addons add keda --name unit` to add it"),
         ("--flag apiserver:--log-level=info", "another --flag or none"),
         ("--flag etcd:--log-level=info", "another --flag or none"),
         ("--node-cpus 3", "another --node-cpus or none"),
         ("--node-memory 2Gi", "another --node-memory or none"),
-        ("--node-disk 2Gi", "other disks than --node-disk asks for"),
-        ("--store-disk 2Gi", "other disks than --store-disk asks for"),
-        ("--node-group big=0:2", "is there with other node groups"),
+        ("--node-disk 2Gi", "already exists with a different --node-disk"),
+        ("--store-disk 2Gi", "already exists with a different --store-disk"),
+        ("--node-group big=0:2", "already exists with different node groups"),
     ):
         with pytest.raises(ValueError, match=complaint):
             up(flags)
@@ -193,7 +196,7 @@ def test_ingress_can_be_added_to_an_existing_cluster(up: Up, existing: Callable[
     (port,) = free_ports(1)
     assert up(f"--ingress-port {port}") == replace(added, ingress_port=port)
     existing(ClusterConfig("unit", address="192.0.2.1"))
-    with pytest.raises(AddonError, match="is one of several machines"):
+    with pytest.raises(AddonError, match="spans several machines"):
         up("--ingress")
 
 
@@ -247,11 +250,11 @@ def test_config_file_updates_only_mutable_settings(
     assert changed.nodes[0].labels == ("tier=back",) and changed.port_mappings[0].port == 30080
     assert up(configured(OWN.replace("stores: 1", "stores: 3"))).stores == 3
     for before, after, complaint in (
-        ("cpus: 1", "cpus: 2", "node front is there with other cpus"),
-        ("1Gi", "2Gi", "node front is there with other memory"),
-        ("a=b", "a=c", "node front is there with other taints; `kubectl taint`"),
+        ("cpus: 1", "cpus: 2", "node front already exists with different cpus"),
+        ("1Gi", "2Gi", "node front already exists with different memory"),
+        ("a=b", "a=c", "node front already exists with different taints; `kubectl taint`"),
         ("front,", "back,", "has no node 'back': `argosy node add back --name unit` makes it"),
-        ("count: 2", "count: 3", "is there with --nodes 3, not 4; `argosy node add"),
+        ("count: 2", "count: 3", "already exists with --nodes 3, not 4; run `argosy node add"),
         ("stores: 1", "podSubnet: 10.9.0.0/16", "cluster cidr cannot change"),
     ):
         with pytest.raises(ValueError, match=complaint):
@@ -266,7 +269,7 @@ def test_config_file_updates_only_mutable_settings(
         ("serviceSubnet: 10.1.0.0/30", "between /12 and /28"),
         ("flags: {etcd-2: [--log-level=debug]}", "there is no etcd-2; there are 1"),
         ("flags: {apiserver: [--nonsense=1]}", "unrecognized arguments"),
-        ("manifests: [/nope]", "--manifests /nope: there is no such"),
+        ("manifests: [/nope]", "--manifests /nope: no such file"),
     ],
 )
 def test_inconsistent_config_file_is_rejected(
@@ -281,7 +284,7 @@ def test_like_kind_is_one_node_and_the_class_standard(up: Up, monkeypatch: pytes
     monkeypatch.setattr(up_command, "_ensure_class", lambda _layout, _config, name: classes.append(name))
     config = up("--like-kind")
     assert ([node.name for node in config.nodes], config.stores, classes) == (["unit-control-plane"], 1, ["standard"])
-    with pytest.raises(ValueError, match="--like-kind is in the place of a file"):
+    with pytest.raises(ValueError, match="--like-kind cannot be combined with --config"):
         up("--like-kind --config kind.yaml")
 
 
@@ -310,7 +313,9 @@ def test_a_local_registry(up: Up, existing: Callable[[ClusterConfig], None], mon
     existing(ClusterConfig("unit", local_registry_port=first))
     assert up().local_registry_port == up("--local-registry").local_registry_port == first
     assert up(f"--local-registry-port {second}").local_registry_port == second
-    taken = f"it is in use; .* --local-registry-port PORT` chooses another.* nodes pull from localhost:{second}"
+    taken = (
+        f"it is in use; .* --local-registry-port PORT` to choose another.* can already pull from localhost:{second}"
+    )
     with socket.create_server(("127.0.0.1", second)), pytest.raises(cluster.ConfigError, match=taken):
         up(f"--local-registry-port {second}")
     monkeypatch.setattr(shutil, "which", lambda *_, **__: None)
@@ -333,7 +338,7 @@ def test_node_kubelet_settings_override_cluster_wide_ones(
     with pytest.raises(ValueError, match="--kubelet-config /nowhere: No such file"):
         up("--kubelet-config /nowhere")
     existing(config)
-    with pytest.raises(ValueError, match="is there with another --kubelet-config"):
+    with pytest.raises(ValueError, match="already exists with a different --kubelet-config"):
         up(f"--kubelet-config {tmp_path}/kubelet.yaml")
 
 
@@ -375,10 +380,10 @@ def test_cidrs_follow_the_ip_family_and_reapply_cleanly(
         ),
         ("ipFamily: ipv4, serviceSubnet: 'fd00::/112'", "the IP family is ipv4, which takes an IPv4 range$"),
         ("podSubnet: 'fd01::/48', serviceSubnet: 10.2.0.0/16", "serviceSubnet 10.2.0.0/16: the IP family is ipv6"),
-        ("podSubnet: '10.1.0.0/16,10.2.0.0/16'", "one range for each IP family"),
-        ("podSubnet: '10.1.0.0/16,'", "a range such as"),
-        ("podSubnet: 'fe80::/48'", "fe80::/48 is not routed"),
-        ("podSubnet: 'fd01::/80'", "too small for 3 nodes, of which each has a /64"),
+        ("podSubnet: '10.1.0.0/16,10.2.0.0/16'", "one CIDR per IP family"),
+        ("podSubnet: '10.1.0.0/16,'", "a CIDR such as"),
+        ("podSubnet: 'fe80::/48'", "fe80::/48 is not routable"),
+        ("podSubnet: 'fd01::/80'", "too small for 3 nodes, which need a /64 each"),
         ("serviceSubnet: 'fd01::/48'", "between /64 and /124"),
         ("podSubnet: 'fd01::/48', serviceSubnet: 'fd01::/112'", "overlaps"),
     ],

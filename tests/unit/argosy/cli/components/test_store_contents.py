@@ -80,7 +80,10 @@ def test_get_prints_current_and_historical_values(capsys: Captured) -> None:
 @pytest.mark.parametrize(
     ("command", "said"),
     [
-        (lambda: keys("pods", name="mine"), "no key begins with 'pods'; `argosy store keys --name mine` lists all"),
+        (
+            lambda: keys("pods", name="mine"),
+            "no key begins with 'pods'; run `argosy store keys --name mine` to list all keys",
+        ),
         (lambda: get("/pods/"), "there is no key '/pods/'"),
         (lambda: get(""), "there is no key ''"),
         (lambda: get("/pods/b", revision=3), "there is no key '/pods/b' at revision 3"),
@@ -106,7 +109,7 @@ def test_watch_warns_about_and_skips_compacted_revisions(capsys: Captured, writt
     written.append((Kind.COMPACT, pb.CompactionRequest(revision=4).SerializeToString()))
     watch("/pods/", since="/pods/a", for_="100ms")
     printed = capsys.readouterr()
-    assert "forgotten what was before revision 4" in printed.err
+    assert "compacted the history before revision 4" in printed.err
     assert printed.out.splitlines() == CHANGES[1:]
 
 

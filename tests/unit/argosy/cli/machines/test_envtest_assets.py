@@ -16,7 +16,7 @@ def test_assets_directory_is_created_and_refreshed(tmp_path: Path, monkeypatch: 
     tools.mkdir()
     monkeypatch.setenv("PATH", str(tools))
     done = CliRunner().invoke(app_of(["envtest-assets"]), ["envtest-assets", str(folder)])
-    assert (done.exit_code, "kubectl is not installed" in done.output) == (0, True)
+    assert (done.exit_code, "kubectl was left out" in done.output) == (0, True)
     assert sorted(os.listdir(folder)) == ["etcd", "kube-apiserver"]
     (tools / "kubectl").write_text("#!/bin/sh\n")
     (tools / "kubectl").chmod(0o755)

@@ -62,11 +62,11 @@ def test_a_link_is_not_written_through(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("name", ["nothing", "../install.sh", ""])
 def test_unknown_example_copies_nothing(tmp_path: Path, name: str) -> None:
-    with pytest.raises(ValueError, match=r"there is no example .*examples` lists them"):
+    with pytest.raises(ValueError, match=r"there is no example .*examples` to list them"):
         examples(tmp_path, ["web", name])
     assert not files(tmp_path)
 
 
 def test_example_name_is_rejected_as_the_directory(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match="the folder comes first"):
+    with pytest.raises(ValueError, match="the directory must come first"):
         examples(tmp_path / "web.yaml")

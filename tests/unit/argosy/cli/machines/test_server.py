@@ -21,5 +21,5 @@ THERE = ClusterConfig("unit", stores=1, port=6443, address="192.0.2.10")
 )
 def test_changing_an_immutable_setting_is_rejected(asked: dict[str, Any], said: str) -> None:
     server._check_same(THERE, server.Options(advertise_address="192.0.2.10", stores=1, port=6443))
-    with pytest.raises(ValueError, match=f"is there with {said};"):
+    with pytest.raises(ValueError, match=f"already exists with {said};"):
         server._check_same(THERE, server.Options(**asked))

@@ -54,5 +54,5 @@ def test_minikube_syntax_is_accepted(asked: list[object], words: tuple[str, ...]
 
 
 def test_service_url_rejects_an_api_only_cluster(asked: list[object]) -> None:
-    with pytest.raises(ValueError, match="is an API only"):
+    with pytest.raises(ValueError, match="is API-only"):
         service("url", "web", "--name", "small")

@@ -37,9 +37,9 @@ def test_start_script_token_never_expires(made: list[dict[str, Any]]) -> None:
     ("flags", "told"),
     [
         ("--start-script gcp", "there is no cloud 'gcp'; there are: aws, gce, azure"),
-        ("--start-script aws --server", "give one of them"),
+        ("--start-script aws --server", "cannot be combined with --server"),
         ("--start-script aws --metadata-url 127.0.0.1", "a URL such as"),
-        ("--start-script aws --node-label node-role.kubernetes.io/worker=", "a node may not give itself"),
+        ("--start-script aws --node-label node-role.kubernetes.io/worker=", "a node may not set its own labels"),
         ("--start-script aws --node-taint spot", "KEY=VALUE:EFFECT"),
         ("--node-label pool=burst", "need --start-script"),
     ],

@@ -151,13 +151,13 @@ def test_recording_gaps_are_reported(show: Show) -> None:
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        ("describe pods", "describe: a recording is asked with get, events, logs, why, changes, diff"),
+        ("describe pods", "describe: unknown query; expected one of get, events, logs, why, changes, diff"),
         ("get podz", "no resource type 'podz'; is pods meant?"),
-        ("get pod web", "not found at 30.000s; it is there from 2.000s to 20.000s: choose a moment with --at"),
-        ("get pods --at 1m", "--at 1m: the recording lasts 30.000s"),
+        ("get pod web", "not found at 30.000s; it exists from 2.000s to 20.000s: choose a time with --at"),
+        ("get pods --at 1m", "--at 1m: the recording is only 30.000s long"),
         ("get pods --at noon", "--at noon: a duration such as"),
-        ("get pods -o jsonpath={}", "wide, yaml, json, name are supported"),
-        ("diff --at 3s", "--at goes with get, events, logs, why, not with diff"),
+        ("get pods -o jsonpath={}", "must be one of wide, yaml, json, name"),
+        ("diff --at 3s", "--at can only be used with get, events, logs, why, not with diff"),
         ("diff --from 5s --to 3s", "--from 5s is later than --to 3s"),
         ("logs web -c other", "the pod has no container 'other', but c"),
         ("get pod/web other", "either as `pods NAME NAME` or as"),

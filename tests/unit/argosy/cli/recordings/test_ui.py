@@ -33,8 +33,8 @@ def ui(*arguments: str) -> None:
     [
         ("--html page.html", "--html needs a recording"),
         ("run.jsonl --html ./run.jsonl", "is the recording itself"),
-        ("run.jsonl --html page.html --port 80", "either --html or --port"),
-        ("run.jsonl --name mine", "either a recording or --name"),
+        ("run.jsonl --html page.html --port 80", "--html cannot be combined with --port"),
+        ("run.jsonl --name mine", "a recording cannot be combined with --name"),
     ],
 )
 def test_conflicting_flags_are_rejected(arguments: str, said: str) -> None:
@@ -51,7 +51,7 @@ def test_cluster_variable_does_not_conflict_with_a_recording(monkeypatch: pytest
 def test_port_in_use_is_rejected() -> None:
     with (
         socket.create_server(("127.0.0.1", 0)) as taken,
-        pytest.raises(ValueError, match="without --port a free one"),
+        pytest.raises(ValueError, match="omit --port to use a free one"),
     ):
         ui("run.jsonl", "--port", str(taken.getsockname()[1]))
 

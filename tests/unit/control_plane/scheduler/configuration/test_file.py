@@ -31,7 +31,7 @@ def extender(text: str) -> str:
 RATIO = "type: RequestedToCapacityRatio"
 ZONES = "maxSkew: 1, topologyKey: zone, whenUnsatisfiable: ScheduleAnyway"
 REFUSED = {
-    "profile: []": "profile: there is no such field; did you mean profiles?",
+    "profile: []": "profile: unknown field; did you mean profiles?",
     "profiles: [{}, {schedulerName: b}]": "profiles[0]: schedulerName is missing",
     "profiles: [{schedulerName: b}, {schedulerName: b}]": "profiles[1]: duplicate entry b",
     "percentageOfNodesToScore: 101": "percentageOfNodesToScore: 101: 0 to 100 is wanted",
@@ -71,7 +71,7 @@ REFUSED = {
     ): "nodeSelectorTerms[0]: matchExpressions[0].values: Required value",
     "extenders: [{urlPrefix: 'one:80'}]": "urlPrefix: only http:// and https://",
     extender("prioritizeVerb: p"): "extenders[0].weight: must be at least 1 when prioritizeVerb",
-    extender("httpTimeout: 5"): "httpTimeout: text is wanted",
+    extender("httpTimeout: 5"): "httpTimeout: expected a string",
     extender("managedResources: [{name: cpu}]"): "name: 'cpu': expected an extended resource",
     extender("bindVerb: b}, {urlPrefix: 'http://two', bindVerb: b"): "extenders[1].bindVerb: only one",
     extender("tlsConfig: {caFile: /nowhere/ca.crt}"): "tlsConfig.caFile: /nowhere/ca.crt: No such file",
@@ -92,7 +92,7 @@ def test_config_error_names_the_file_line_and_field(text: str) -> None:
     ("text", "said"),
     [
         ("", "has 0 documents"),
-        ("- a", "fields are wanted"),
+        ("- a", "expected a mapping with the fields"),
         ("kind: ConfigMap\ndata: {}", "line 1, kind: expected KubeSchedulerConfiguration, not 'ConfigMap'"),
         (HEAD.replace("/v1", "/v1beta3"), "kubescheduler.config.k8s.io/v1 is wanted"),
     ],

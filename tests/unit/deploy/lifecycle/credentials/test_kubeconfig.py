@@ -135,7 +135,7 @@ def test_kubectls_lock_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyP
     file, lock = tmp_path / "config", tmp_path / "config.lock"
     lock.touch(mode=0)
     monkeypatch.setattr(kubeconfig, "LOCK_S", 0.05)
-    with pytest.raises(kubeconfig.KubeconfigError, match=r"config.lock is there: .* remove it"):
+    with pytest.raises(kubeconfig.KubeconfigError, match=r"config.lock exists: .* remove the lock"):
         kubeconfig.merge(str(file), entry("argosy"))
     assert lock.exists() and not file.exists()
     monkeypatch.setattr(kubeconfig, "LOCK_S", 5.0)

@@ -63,9 +63,9 @@ def test_port_mapping_requires_nodes(machine: Machine) -> None:
 def test_a_start_takes_over_what_a_killed_supervisor_left(layout: Layout) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         config = ClusterConfig(layout.name, port=free_ports(1)[0], ingress=True, ingress_port=server.getsockname()[1])
-        with pytest.raises(ConfigError, match=r"--ingress-port .* it is in use; `ss -lntup` shows"):
+        with pytest.raises(ConfigError, match=r"--ingress-port .* it is in use; run `ss -lntup` to see"):
             published_ports.check_start(layout, config)
-        with pytest.raises(ConfigError, match=r"--port .* it is in use; `ss -lntup` shows"):
+        with pytest.raises(ConfigError, match=r"--port .* it is in use; run `ss -lntup` to see"):
             published_ports.check_start(layout, replace(config, port=config.ingress_port))
         with open(layout.children_file, "w", encoding="ascii"):
             published_ports.check_start(layout, config)

@@ -56,7 +56,7 @@ def test_without_a_route_published_ports_or_forwarding_are_used() -> None:
     ("obj", "ready", "said"),
     [
         (service(), [], "Service default/web has no ready pods"),
-        (service(type="ExternalName", externalName="example.org"), [], "is another name for example.org"),
+        (service(type="ExternalName", externalName="example.org"), [], "is an alias for example.org"),
         (service({"port": 80}, clusterIP="None"), READY, "kubectl port-forward -n default service/web 80"),
     ],
 )
@@ -94,7 +94,7 @@ def test_an_ingress_answers_by_names_below_localhost() -> None:
 def test_an_ingress_of_another_controller_answers_at_its_address() -> None:
     found = ingress("web.test", address="10.78.200.4")
     assert shown(found) == [("http://10.78.200.4/", "curl -H 'Host: web.test' http://10.78.200.4/")]
-    with pytest.raises(NoUrlError, match="which this machine does not reach"):
+    with pytest.raises(NoUrlError, match="which this machine cannot reach"):
         shown(found, replace(WAYS, lan=False))
 
 
@@ -102,7 +102,7 @@ def test_a_controller_made_for_kind_answers_at_published_ports() -> None:
     """Its Ingresses say `localhost`, and mean the ports that lead to its node."""
     found = ingress("web.test")
     found["status"]["loadBalancer"] = {"ingress": [{"hostname": "localhost"}]}
-    with pytest.raises(NoUrlError, match="`argosy up --name demo -p 8080:80` publishes it"):
+    with pytest.raises(NoUrlError, match="run `argosy up --name demo -p 8080:80` to publish it"):
         shown(found)
     published = tuple(PortMapping(port + 8000, port, "node-1") for port in (80, 443))
     ways = replace(WAYS, config=replace(CONFIG, ingress=False, ingress_port=0, port_mappings=published))
@@ -116,5 +116,5 @@ def test_ingresses_that_are_not_served_say_so() -> None:
         shown(ingress("web.test", address=""))
     with pytest.raises(NoUrlError, match="is not served; `argosy addons add ingress --name demo` brings"):
         shown(ingress("web.test", address=""), Ways(ClusterConfig("demo"), lan=True))
-    with pytest.raises(NoUrlError, match="no Service that Ingress default/web leads to has ready pods"):
+    with pytest.raises(NoUrlError, match="no backend Service of Ingress default/web has ready pods"):
         list(of_ingress(ingress("web.test"), [], WAYS, https=False))

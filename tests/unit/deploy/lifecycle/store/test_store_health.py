@@ -38,10 +38,10 @@ def alarms(kind: str, *members: int) -> list[str]:
         (answers(*alarms("NOSPACE", 2)), ("etcd-2",), "no space on the disk of etcd-2"),
         (answers(*alarms("CORRUPT", 3)), ("etcd-3",), "etcd-3 has the alarm CORRUPT"),
         (answers(*alarms("NOSPACE", 0xABC)), ("member abc",), "no space on the disk of member abc"),
-        (answers(leaders=(0, -1, -1)), ("etcd-1",), "of its 3 members 1 answer, and find no majority"),
+        (answers(leaders=(0, -1, -1)), ("etcd-1",), "1 of its 3 members respond, and they have no quorum"),
         (answers(leaders=(1, -1, -1)), (), "of its 3 members 1 answer"),
         (answers(leaders=(-1, -1, -1)), (), "of its 3 members 0 answer"),
-        (answers(leaders=(1, 1, 0)), ("etcd-3",), "etcd-3 does not reach the store's other members"),
+        (answers(leaders=(1, 1, 0)), ("etcd-3",), "etcd-3 cannot reach the other etcd members"),
     ],
 )
 def test_etcd_problem_names_the_affected_members(
@@ -64,7 +64,7 @@ def test_nospace_on_external_etcd_advises_compact_defrag_and_disarm() -> None:
 def test_member_with_a_problem_is_unhealthy(capsys: pytest.CaptureFixture[str]) -> None:
     common = {"pid": 7, "state": "running", "healthy": True, "restarts": 0, "pss_bytes": 0, "cpu_s": 0.0, "up_s": 9.0}
     report = {"processes": [{"name": name, **common} for name in NAMES], "nodes": []}
-    status._add_store(report, [Problem(("etcd-2",), "the store takes no writes: it is full")])
+    status._add_store(report, [Problem(("etcd-2",), "etcd rejects writes: it is full")])
     assert [item["healthy"] for item in report["processes"]] == [True, False, True]
     status._print(report)
-    assert "\nthe store takes no writes: it is full\n" in capsys.readouterr().out
+    assert "\netcd rejects writes: it is full\n" in capsys.readouterr().out

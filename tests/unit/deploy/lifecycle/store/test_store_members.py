@@ -67,7 +67,7 @@ def test_members_come_and_go(written: Written) -> None:
     store_members.replace_member(LAYOUT, "etcd-3")
     resize(1)
     assert written.members() == {1: True}
-    with pytest.raises(ConfigError, match="etcd-1 is the store's last member"):
+    with pytest.raises(ConfigError, match="etcd-1 is the last etcd member"):
         store_members.remove(LAYOUT, "etcd-1")
 
 
@@ -94,8 +94,8 @@ def test_interrupted_removal_is_not_mistaken_for_an_addition(written: Written) -
 @pytest.mark.parametrize(
     ("config", "reason"),
     [
-        (ClusterConfig("unit", stores=0, etcd_servers=("http://192.0.2.1:2379",)), "an etcd of its own"),
-        (ClusterConfig("unit", stores=1, api_only=True), "an API only"),
+        (ClusterConfig("unit", stores=0, etcd_servers=("http://192.0.2.1:2379",)), "uses an external etcd"),
+        (ClusterConfig("unit", stores=1, api_only=True), "is API-only"),
         (ClusterConfig("unit", stores=0, apiservers=0), "on another machine"),
     ],
 )

@@ -41,7 +41,7 @@ def test_cgroups(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     mounted: list[host_cgroups.Hierarchy] = []
     monkeypatch.setattr(host_cgroups, "ROOT", str(tmp_path))
     monkeypatch.setattr(host_cgroups, "hierarchies", lambda: mounted)
-    assert complaints(cgroups.check).startswith("problem no control groups")
+    assert complaints(cgroups.check).startswith("problem no cgroups")
     mounted.append(host_cgroups.Hierarchy(str(tmp_path), 2, ""))
     (tmp_path / "cgroup.controllers").write_text("cpuset cpu io pids\n")
     assert "cgroup_enable=memory " in complaints(cgroups.check)

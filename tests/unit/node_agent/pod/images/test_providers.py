@@ -167,8 +167,8 @@ async def test_a_token_as_the_password_is_never_shared_between_pods(*, tmp_path:
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (configuration(matchImage=["a"]), "line 9, providers[0].matchImage: there is no such field"),
-        (configuration() + "  name: again\n", "is there a second time"),
+        (configuration(matchImage=["a"]), "line 9, providers[0].matchImage: unknown field"),
+        (configuration() + "  name: again\n", "duplicate key"),
         (configuration(name="../sh"), "without '/' and spaces"),
         (configuration(name="absent"), "absent did not exist on the node"),
         (configuration(name="config.yaml"), "chmod +x"),
