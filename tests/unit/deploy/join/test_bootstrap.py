@@ -88,7 +88,7 @@ def test_ca_is_discovered_by_its_public_key_hash(tls_port: int) -> None:
 
 def test_another_cluster_is_refused(tls_port: int) -> None:
     other = tokens.pin_of(pki.Authority.create("test", real_host()).certificate)
-    with pytest.raises(discovery.DiscoveryError, match="another key"):
+    with pytest.raises(discovery.DiscoveryError, match="different key"):
         discovery.authority("127.0.0.1", tls_port, other)
 
 
@@ -106,7 +106,7 @@ def test_non_tls_or_unreachable_server_is_reported(plain_port: int) -> None:
 
 def test_tokens_are_parsed_whole_or_not_at_all() -> None:
     assert tokens.parse(f" {TOKEN}\n") == TOKEN
-    with pytest.raises(tokens.TokenError, match="pin"):
+    with pytest.raises(tokens.TokenError, match="lacks PIN"):
         tokens.parse(TOKEN.bearer)
     for text in ("", "abc", f"{TOKEN}0", str(TOKEN).upper(), f"{TOKEN.bearer}.{'g' * 64}"):
         with pytest.raises(tokens.TokenError, match="is not a valid token"):

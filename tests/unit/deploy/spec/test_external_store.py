@@ -29,7 +29,7 @@ def port() -> Iterator[int]:
         ("http://127.0.0.1:99999", "ort"),
         ("http://127.0.0.1/etcd", "a URL such as"),
         ("http://127.0.0.1:1", "cannot connect"),
-        ("http://[::1]:2379", "IPv4 only"),
+        ("http://[::1]:2379", "only IPv4"),
         ("http://192.0.2.1:2379", "without an uplink"),
     ],
 )
@@ -47,7 +47,7 @@ def test_inconsistent_or_missing_tls_files_are_rejected(port: int, tmp_path: Pat
         ([http, https], Files(ca=pem), "all http or all https"),
         ([https], Files(), "needs --etcd-ca"),
         ([http], Files(ca=pem), "need https"),
-        ([https], Files(ca=pem, key=pem), "belong together"),
+        ([https], Files(ca=pem, key=pem), "must be given together"),
     ):
         with pytest.raises(ConfigError, match=message):
             external_store.check(urls, files, uplink=False)

@@ -10,10 +10,10 @@ from argosy.deploy.spec import port_mapping
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("8080", "expected .*, such as"),
-        ("", "expected .*, such as"),
-        ("a:b", "expected .*, such as"),
-        ("::1:80:80", "expected .*, such as"),
+        ("8080", "expected [ADDRESS:]PORT:NODE_PORT[/udp][@NODE], such as"),
+        ("", "expected [ADDRESS:]PORT:NODE_PORT[/udp][@NODE], such as"),
+        ("a:b", "expected [ADDRESS:]PORT:NODE_PORT[/udp][@NODE], such as"),
+        ("::1:80:80", "expected [ADDRESS:]PORT:NODE_PORT[/udp][@NODE], such as"),
         ("0:80", "between 1 and 65535"),
         ("80:65536", "between 1 and 65535"),
         ("1.2.3:80:80", "1.2.3 is not an IP address"),
