@@ -258,7 +258,7 @@ def test_archives_that_are_broken_are_refused(cluster: Cluster, tmp_path: Path) 
         said = cluster.argosy("image load", str(file), "--node", NODE, check=False)
         assert "argosy: " in said and str(file) in said and "Traceback" not in said, said
     said = cluster.argosy("image load", str(tmp_path / "missing.tar"), check=False)
-    assert "there is no such file" in said
+    assert "missing.tar: no such file" in said
     file.write_bytes(whole)
     said = cluster.argosy("image load", str(file), "--node", "node-77", check=False)
     assert "has no node 'node-77'" in said

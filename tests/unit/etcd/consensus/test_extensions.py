@@ -77,7 +77,7 @@ async def test_first_extended_command_requires_every_member_to_be_running(*, is_
         last._peer_requests.answer = answer  # type: ignore[method-assign]
     else:
         await cluster.kill("m3")
-    with pytest.raises(StoreError, match="member m3 must run"):
+    with pytest.raises(StoreError, match="member m3 must be running"):
         await first.require_extensions()
     if not is_older:
         cluster.boot("m3")

@@ -211,7 +211,7 @@ def test_a_flipped_bit_is_never_served(seed: int) -> None:
 def test_missing_segment_and_wrong_owner_are_rejected() -> None:
     disk = SimDisk()
     fill(make(disk), 1, 300)
-    with pytest.raises(OtherOwner, match="another --name"):
+    with pytest.raises(OtherOwner, match="a different --name"):
         make(disk, owner=8)
     disk.unlink(f"/w/{segments(disk)[1]}")
     with pytest.raises(WalCorrupt, match="missing"):
