@@ -71,7 +71,7 @@ def published(data: Mapping[str, str]) -> Published:
 
 
 class Trust:
-    """Authenticates requests. Call `load` before the first one; after that, `user` keeps the settings fresh."""
+    """Authenticates requests to an aggregated API server. Call `load` first; `user` then reloads settings as needed."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._maps = client.configmaps

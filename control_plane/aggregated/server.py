@@ -25,7 +25,7 @@ from argosy.wire.server_tls import ServerContext
 
 MAX_BODY_BYTES: Final = 3 << 20
 BODY_TIMEOUT_S: Final = 34.0
-"""The same time that the API server waits for a request body."""
+"""How long to wait for a request body. It matches the API server's timeout."""
 SHUTDOWN_S: Final = 2.0
 RETRY_S: Final = 0.5
 JSON: Final = "application/json"
@@ -33,7 +33,7 @@ log = logs.get("aggregated.server")
 
 Result = JsonObject | AsyncIterator[JsonObject]
 Handler = Callable[[Call], Awaitable[Result]]
-"""Returns an object, a list, or watch events (`{"type": "ADDED", "object": …}`). Raises ApiError on failure."""
+"""A request handler. It returns an object, a list or watch events, and raises ApiError on failure."""
 
 
 class AggregatedServer:

@@ -30,13 +30,14 @@ CERTIFICATE_BUCKETS: Final = (
     *(0, 1800, 3600, 7200, 21600, 43200, 86400, 172800, 345600, 604800),
     *(2592000, 7776000, 15552000, 31104000),
 )
-"""Upstream's buckets (k8s.io/apiserver `pkg/authentication/request/x509`)."""
+"""Upstream's histogram buckets for client certificate expiry (k8s.io/apiserver `pkg/authentication/request/x509`)."""
 FILTER_BUCKETS: Final = (0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 5.0, 10.0, 15.0, 30.0)
 EVENT_BUCKETS: Final = tuple(1024 << power for power in range(8))
 VERBS: Final = {"create": "POST", "update": "PUT"}
 """The verbs that upstream reports under a different label value."""
 KNOWN: Final = ("get", "list", "watch", "patch", "delete", "deletecollection")
-"""The remaining standard verbs. Clients can send any HTTP method, so the rest are labelled "other"."""
+"""The standard verbs that are not in `VERBS`. Clients can send any HTTP method, so all others are labelled "other".
+"""
 
 
 class ServedRequests:

@@ -40,9 +40,8 @@ _request: ContextVar[Request | None] = ContextVar("recorded request", default=No
 
 
 class Recorder:
-    """The recorder of one API server.
-
-    `look` starts or stops recording according to the part's directory. The caches must be loaded before it is called.
+    """Writes one API server's etcd changes and rejected requests to a cluster recording.
+    `look` starts or stops recording according to the recording's directory. Load the caches before calling it.
     """
 
     def __init__(self, pipeline: Pipeline, part: Part, *, is_sealed: bool) -> None:
@@ -66,9 +65,9 @@ class Recorder:
         self._hook()
 
     async def called(self, _line: bytes) -> bool:
-        """Catch up with etcd, call `look`, and return whether recording works (`argosy.recording.switch.Look`).
-
-        If etcd responds in time, the recording includes every write that was acknowledged before the call.
+        """Catch up with etcd, start or stop recording as requested, and return False if writing the recording fails.
+        If etcd responds in time, the recording includes every write that was acknowledged before the call. This
+        implements `argosy.recording.switch.Look`.
         """
         with contextlib.suppress(ApiError, TimeoutError):
             await asyncio.wait_for(self._feeder.consistent(), CATCH_UP_S)

@@ -25,7 +25,9 @@ class ApiPath:
 
 
 def parse(path: str, *, tails: bool = False) -> ApiPath | None:
-    """Parse a resource path as `_parse` does. Short paths are cached, since clients repeat them."""
+    """Parse a resource path, or return None if it does not name a resource. Short paths are cached.
+    `tails` allows further segments after any subresource, not only after `proxy`, and treats `%2F` as a slash.
+    """
     return _parse_again(path, tails) if len(path) <= KEPT_CHARS else _parse(path, tails)
 
 

@@ -54,7 +54,7 @@ class ListOptions:
     limit_bytes: int = 0
     """For gRPC, whose messages are limited in size: the approximate size of a page, at any resourceVersion."""
     metadata_only: bool = False
-    """For gRPC: return only each object's outline (see `Entry.outline`)."""
+    """For gRPC: return only each object's metadata, without annotations and managedFields."""
     without_managed_fields: bool = False
     """For gRPC: return objects without their managedFields."""
     fail_early: bool = False

@@ -19,7 +19,7 @@ class AuditLevel(IntEnum):
     NONE = 0
     METADATA = 1
     REQUEST = 2
-    """Metadata and the request body."""
+    """The level that logs metadata and the request body."""
     REQUEST_RESPONSE = 3
 
 
@@ -38,7 +38,7 @@ class Stage(StrEnum):
 
     REQUEST_RECEIVED = "RequestReceived"
     RESPONSE_STARTED = "ResponseStarted"
-    """Emitted for long-running requests, such as watches."""
+    """The stage after the response headers are sent. Only long-running requests, such as watches, have it."""
     RESPONSE_COMPLETE = "ResponseComplete"
     PANIC = "Panic"
 
@@ -75,7 +75,7 @@ class AuditRule:
     verbs: frozenset[str] = frozenset()
     resources: tuple[GroupResources, ...] = ()
     namespaces: frozenset[str] = frozenset()
-    """The empty string matches cluster-scoped resources."""
+    """The namespaces that the rule matches. The empty string matches cluster-scoped resources."""
     paths: tuple[str, ...] = ()
     """Non-resource URLs. Each may end in the wildcard `*`."""
     omitted: frozenset[Stage] = frozenset()

@@ -95,9 +95,8 @@ class Record:
             self.annotate(key, value, level)
 
     def spends(self, part: str, seconds: float, *, side_by_side: bool = False) -> None:
-        """Add time to `part`, which is upstream's name for a latency annotation.
-
-        With `side_by_side` the calls ran concurrently, so only the longest counts.
+        """Add time to the latency annotation named `part` (upstream's name for it).
+        If `side_by_side` is true, the calls ran concurrently, so only the longest counts.
         """
         before_s = self._spent_s.get(part, 0.0)
         self._spent_s[part] = max(before_s, seconds) if side_by_side else before_s + seconds

@@ -14,7 +14,7 @@ from argosy.control_plane.apiserver.access.audit.counters import Counters
 from argosy.control_plane.apiserver.access.audit.files import Target
 
 MAX_EVENTS: Final = 10_000
-"""The same buffer size as upstream."""
+"""The maximum number of buffered audit events, the same as upstream."""
 MAX_BYTES: Final = 64 << 20
 """The buffer is also limited in bytes, because one event can contain a whole list of objects."""
 WRITE_BYTES: Final = 1 << 20

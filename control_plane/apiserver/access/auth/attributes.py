@@ -21,11 +21,11 @@ class Action(NamedTuple):
     namespace: str = ""
     name: str = ""
     path: str = ""
-    """Set only for non-resource requests."""
+    """The URL path. It is set only for non-resource requests."""
     field_selector: str = ""
-    """Set only for a list, watch or deletecollection that was derived from a request."""
+    """The request's field selector. It is set only for list, watch and deletecollection requests."""
     label_selector: str = ""
-    """Set only for a list or watch that was derived from a request."""
+    """The request's label selector. It is set only for list and watch requests."""
 
     @property
     def full_resource(self) -> str:

@@ -13,7 +13,8 @@ from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 
 NODE_SECRETS: Final = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
-"""The Secret references that a node needs. The others are for the driver's controller."""
+"""The fields of a CSI volume that reference Secrets a node needs. Its other Secrets are for the driver's controller.
+"""
 
 
 class NodeStorage:

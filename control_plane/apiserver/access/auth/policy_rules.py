@@ -44,7 +44,9 @@ def path_matches(paths: Sequence[str], path: str) -> bool:
 
 
 def covers(owner: Sequence[JsonObject], wanted: Sequence[JsonObject]) -> list[JsonObject]:
-    """Return the parts of `wanted` that `owner` does not cover. Granting them would be privilege escalation."""
+    """Return the parts of the `wanted` rules that the `owner` rules do not allow.
+    Granting those parts would be privilege escalation.
+    """
     unlike = (rule for rule in wanted if rule not in owner)
     return [part for rule in unlike for part in _parts(rule) if not any(_covers(own, part) for own in owner)]
 

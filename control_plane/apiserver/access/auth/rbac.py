@@ -36,7 +36,7 @@ Grant = tuple[Sequence[str], Decision]
 """The object names that a decision applies to, and the decision. No names means all objects."""
 QUESTIONS: Final = 4096
 QUESTION_CHARS: Final = 1024
-"""Longer cache keys are not stored, because any client can request an arbitrarily long path."""
+"""The length limit of a decision cache key. It is needed because any client can request an arbitrarily long path."""
 
 
 @dataclass(frozen=True)
@@ -44,7 +44,7 @@ class RoleBinding:
     """The role that a RoleBinding or ClusterRoleBinding grants to one of its subjects."""
 
     namespace: str
-    """Empty for a ClusterRoleBinding."""
+    """The binding's namespace, or "" for a ClusterRoleBinding."""
     role_kind: str
     role_name: str
     reason: str

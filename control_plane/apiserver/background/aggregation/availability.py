@@ -46,7 +46,7 @@ class Availability:
         return self.routes(remote) or await self._ask(remote)
 
     def routes(self, remote: Remote) -> Verdict | None:
-        """Return a failing verdict if the Service or its EndpointSlices cannot route to the API, otherwise None."""
+        """Return a failed result if the Service or its EndpointSlices cannot route to the API, otherwise None."""
         name, space = remote.service, remote.namespace
         where = f'service/{name} in "{space}"'
         service = self._services.get(f"{space}/{name}")
@@ -112,7 +112,7 @@ class Availability:
 
 
 def same(condition: JsonObject | None, verdict: Verdict) -> bool:
-    """Return whether the condition already matches the verdict."""
+    """Return whether an APIService's Available condition already reports this check result."""
     return condition is not None and (
         condition.get("status"),
         condition.get("reason") or "",

@@ -31,7 +31,7 @@ AGGREGATOR: Final = User("system:kube-aggregator", ("system:masters",))
 
 
 class Opener(Protocol):
-    """The part of `argosy.wire.http_pool.PooledHttp` that the connector needs."""
+    """An HTTP client that returns streaming responses, such as `argosy.wire.http_pool.PooledHttp`."""
 
     async def open(
         self, target: Target, method: str, path: str, headers: HeaderList = (), body: bytes = b""

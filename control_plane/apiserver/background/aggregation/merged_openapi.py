@@ -18,7 +18,7 @@ from argosy.objects.types import JsonObject
 
 
 class OpenApiDocuments(Protocol):
-    """The interface of `openapi.OpenApi`."""
+    """A source of OpenAPI v2 and v3 documents, such as `openapi.OpenApi`."""
 
     def v3_root(self) -> bytes: ...
 

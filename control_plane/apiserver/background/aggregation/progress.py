@@ -18,15 +18,15 @@ CONTROLLERS: Final = (
     "poststarthook/apiservice-openapi-controller",
     "poststarthook/apiservice-openapiv3-controller",
 )
-"""Done once the APIService watches and workers have started."""
+"""The startup steps that complete once the APIService watches and workers have started."""
 TRUST: Final = "poststarthook/start-cluster-authentication-info-controller"
-"""Done once the ConfigMap with the CAs that aggregated servers should trust is published."""
+"""The startup step that completes once the CAs that aggregated servers should trust are published."""
 REGISTRATION: Final = "poststarthook/kube-apiserver-autoregistration"
-"""Done once every locally served group version has an APIService."""
+"""The startup step that completes once every locally served group version has an APIService."""
 AVAILABILITY: Final = "autoregister-completion"
-"""Done once every local APIService is marked available."""
+"""The startup step that completes once every local APIService is marked available."""
 DISCOVERY: Final = "poststarthook/apiservice-discovery-controller"
-"""Done once discovery has been attempted for every aggregated server."""
+"""The startup step that completes once discovery has been attempted for every aggregated server."""
 STEPS: Final = (*CONTROLLERS, TRUST, REGISTRATION, AVAILABILITY, DISCOVERY)
 
 
@@ -49,7 +49,7 @@ class Progress:
             self._pending[step].clear()
 
     def await_all(self, step: str, names: Iterable[str]) -> None:
-        """Complete the step once all of these APIServices have settled, counting those that already have."""
+        """Complete a startup step once all of the named APIServices have been checked, including any checked already."""
         self._pending[step] = set(names) - self._names
 
     def settle(self, name: str) -> None:

@@ -23,7 +23,7 @@ log = logs.get("apiserver.edges.rest.authorities")
 
 
 def name_authorities(context: ssl.SSLContext, bundle: str) -> None:
-    """Make a server's handshakes name the CAs in a PEM file. Log a warning if this Python does not allow that."""
+    """Make the server list the CAs of a PEM file in its TLS handshakes. Log a warning if this Python cannot."""
     try:
         # Without a file, the module is linked into the interpreter itself.
         openssl = ctypes.CDLL(getattr(_ssl, "__file__", None))

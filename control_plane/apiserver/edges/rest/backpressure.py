@@ -25,11 +25,11 @@ from argosy.control_plane.apiserver.types import offload
 
 PIECE_BYTES: Final = 512 << 10
 LEAST_BYTES: Final = 16 << 10
-"""The minimum size of a piece, however small the client's window is."""
+"""The minimum size of a response chunk, however small the client's flow-control window is."""
 WRITE_BYTES: Final = 128 << 10
 """The size of one write over HTTP/1.1. It is small because a connection's TLS buffers never shrink."""
 MOST_FULL: Final = 50
-"""Once this many HTTP/1.1 connections have full write buffers, every large response is sent in pieces."""
+"""Once this many HTTP/1.1 connections have full write buffers, every large response is sent in chunks."""
 MOST_AT_ONCE: Final = 100
 """The limit on one user's concurrent paced responses. Further ones wait until one is read or abandoned."""
 USER: Final = web.RequestKey("user", str)
@@ -37,14 +37,14 @@ USER: Final = web.RequestKey("user", str)
 _PLACES: Final = CallerPlaces(MOST_AT_ONCE)
 SAMPLE_BYTES: Final = 4 << 10
 WORTHWHILE: Final = 0.7
-"""A piece is compressed only if a sample of it shrinks below this fraction of its size."""
+"""A chunk is compressed only if a sample of it shrinks below this fraction of its size."""
 _GZIP_HEAD: Final = b"\x1f\x8b\x08\0\0\0\0\0\0\xff"
 
 
 class PacedResponse(web.StreamResponse):
-    """A response whose body is produced piece by piece as the client reads it.
-
-    `packed` compresses the body with gzip. `aside` produces the pieces in a thread, for parts that are expensive.
+    """A response whose body is produced chunk by chunk as the client reads it.
+    `packed` compresses the body with gzip. `aside` produces the chunks in a thread, for bodies that are expensive to
+    encode.
     """
 
     _send_headers_immediately = False  # Send them with the first piece, as aiohttp's `Response` does.
@@ -114,17 +114,16 @@ def fits(http: web.BaseRequest, size: int) -> bool:
 
 
 class Pieces:
-    """Joins and splits a body's parts into pieces of the size that the client can take."""
+    """Regroups the byte strings of a response body into chunks of the size that the client can accept."""
 
     def __init__(self, parts: Iterable[bytes]) -> None:
         self._parts = iter(parts)
         self._rest: bytes | memoryview = b""
         self.are_made = False
-        """True once the last piece has been taken."""
+        """True once the last chunk has been taken."""
 
     async def send(self, writer: AbstractStreamWriter) -> None:
-        """Send every piece, each after the client has read the previous one.
-
+        """Send every chunk, each after the client has read the previous one.
         Raises ConnectionError if the client disconnects.
         """
         while not self.are_made:
@@ -138,7 +137,7 @@ class Pieces:
         return self.take(room_bytes)
 
     def take(self, room_bytes: int) -> bytes:
-        """Return the next piece, aiming for `room_bytes` clamped between `LEAST_BYTES` and `PIECE_BYTES`."""
+        """Return the next chunk, aiming for `room_bytes` clamped between `LEAST_BYTES` and `PIECE_BYTES`."""
         size = min(max(room_bytes, LEAST_BYTES), PIECE_BYTES)
         found: list[bytes | memoryview] = [self._rest] if self._rest else []
         total = len(self._rest)

@@ -124,7 +124,8 @@ class RestConnection(Connection):
     def __init__(self, edge: Edge) -> None:
         super().__init__(edge)
         self.making = asyncio.Lock()
-        """Held while a piece of a paced response is produced. See `ResponseWriter.feed`."""
+        """Held while a chunk of a large response is produced, so that streams take turns. See `ResponseWriter.feed`.
+        """
 
 
 class Edge(ConnectionOwner):

@@ -1,5 +1,4 @@
-"""Splits large list responses into lazy parts for `backpressure`.
-
+"""Split large list responses into byte strings that are produced lazily, for `backpressure` to send.
 Each item's JSON is generated, or taken from the watch cache, only when it is about to be sent.
 """
 
@@ -50,7 +49,7 @@ def filled(document: bytes, items: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def for_people(document: bytes, items: Iterable[bytes]) -> Iterator[bytes]:
-    """Yield the parts of a list's JSON like `filled`, but pretty-printed with orjson's indentation."""
+    """Yield a list's pretty-printed JSON in parts, with `items` inserted into `document`, the empty list's JSON."""
     yield orjson.dumps(orjson.loads(document), option=orjson.OPT_INDENT_2).removesuffix(b"]\n}")
     comma, end = b"", b"]\n}"
     for item in items:

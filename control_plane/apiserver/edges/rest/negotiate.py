@@ -117,7 +117,9 @@ _negotiate_again = lru_cache(512)(_negotiate)
 
 
 def choose_media(accept: str, offers: Sequence[str]) -> str | None:
-    """Return the offer that the client prefers, the first offer if it accepts any, or None if it accepts none."""
+    """Return the media type in `offers` that the Accept header prefers, or None if it accepts none of them.
+    If it accepts any type, the first one is returned.
+    """
     for clause in _clauses(accept or "*/*"):
         for offer in offers:
             if clause.media in (offer, "*/*", offer.partition("/")[0] + "/*"):
@@ -126,7 +128,9 @@ def choose_media(accept: str, offers: Sequence[str]) -> str | None:
 
 
 def media_of_errors(accept: str) -> str:
-    """Return the media type for an error response, or JSON if none matches. A Status is never converted to a form."""
+    """Return the media type for an error response, or JSON if the client accepts none that is supported.
+    Errors are always sent as a plain Status, never as a Table or as metadata.
+    """
     with contextlib.suppress(errors.ApiError):
         return negotiate(accept, (), (AnswerForm.PLAIN,)).media
     return JSON

@@ -40,7 +40,9 @@ def answer(result: ObjectAnswer | ListAnswer, partial: str) -> bytes:
 
 
 def list_parts(result: ListAnswer, partial: str) -> Iterator[bytes]:
-    """Return the protobuf body of a list as parts to be joined. See `answer` for `partial`."""
+    """Return the protobuf body of a list as byte strings to be joined.
+    `partial` is the meta.k8s.io version if the client wants only metadata, and empty for whole objects.
+    """
     served = result.served
     if not partial:
         items = [entry.item(served.convert, served.api_version) for entry in result.entries]
@@ -58,7 +60,9 @@ def list_at_hand(result: ListAnswer) -> Iterable[bytes] | None:
 
 
 def frame(request: Request, item: WatchItem, partial: str) -> bytes:
-    """Return the protobuf frame of one watch event. See `answer` for `partial`."""
+    """Return the protobuf frame of one watch event.
+    `partial` is the meta.k8s.io version if the client wants only metadata, and empty for whole objects.
+    """
     if item.item is not None and not partial:
         return _frame(item.item, request.served)
     kind, shown, _ = line(request, item)

@@ -70,9 +70,8 @@ def is_plain(http: web.BaseRequest, wanted: MediaChoice) -> bool:
 
 
 def brief(http: web.BaseRequest, request: Request, result: ObjectAnswer, media: str) -> http2.Brief | None:
-    """Return the response by a fast path that bypasses aiohttp, or None if `render` has to be used.
-
-    The caller must have checked `is_plain`. The fast path covers small, unaudited HTTP/2 responses without warnings.
+    """Encode a single-object response without aiohttp, or return None if the slower `render` must be used.
+    This fast path covers small, unaudited HTTP/2 responses without warnings. The caller must have checked `is_plain`.
     """
     protocol: object = http.protocol
     if not isinstance(protocol, http2.StreamLink) or request.flow is None or request.audit is not None:

@@ -65,7 +65,9 @@ _HTTP_VERBS: Final = {
 MAX_WRITE_BYTES: Final = MAX_BODY_BYTES + (1 << 20)
 """The size limit for requests with an object. It is above the pipeline's limit, whose error is more helpful."""
 MAX_QUESTION_BYTES: Final = 1 << 20
-"""The size limit for all other requests. It is small because a message is read in full before authorization."""
+"""The size limit for requests that carry no object. It is small because a message is read in full before
+authorization.
+"""
 _WRITES: Final = ("Create", "Update", "Patch")
 _ASKING: Final = ("Watch", "Log", "Exec")
 _CODES: Final = {

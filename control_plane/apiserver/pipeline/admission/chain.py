@@ -36,11 +36,14 @@ class PluginCall:
     eligible: dict[tuple[str, str], None] = field(default_factory=dict)
     """The webhooks or policies that have been called and allow reinvocation."""
     due: dict[tuple[str, str], None] = field(default_factory=dict)
-    """The eligible ones that must be called again, because the object changed after their call."""
+    """The webhooks or policies that must be called again, because the object changed after their first call."""
     last_output: JsonObject | None = None
 
     def begin(self, obj: JsonObject | None, *, again: bool) -> None:
-        """Start a pass. On reinvocation, all eligible calls become due if another plugin changed the object."""
+        """Start a pass of mutating admission.
+        On the second pass, if another plugin changed the object, mark every eligible webhook or policy for
+        reinvocation.
+        """
         if again and self.last_output is not None and obj != self.last_output:
             self.due = dict(self.eligible)
 

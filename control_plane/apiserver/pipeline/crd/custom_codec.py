@@ -59,7 +59,9 @@ class CustomEntry(Entry):
 
 
 class CustomCodec:
-    """The codec of one custom resource. `nodes` has the schemas by apiVersion; `storage` is the stored one."""
+    """Decodes one CRD's objects from etcd and converts them between its versions.
+    `nodes` maps each apiVersion to its schema, and `storage` is the apiVersion in which objects are stored.
+    """
 
     def __init__(self, kind: str, nodes: dict[str, Node], storage: str, convert: Convert | None = None) -> None:
         self.kind = kind

@@ -13,7 +13,7 @@ from argosy.objects.types import JsonObject
 VALIDATIONS: Final = "x-kubernetes-validations"
 REASONS: Final = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired")
 MAX_RULES: Final = 1000
-"""The limit per schema node. Upstream limits rules only by their cost."""
+"""The maximum number of CEL rules on one schema node. Upstream limits rules only by their cost."""
 _LINES: Final = re.compile(r"[\n\r]")
 
 

@@ -241,7 +241,9 @@ class _Structural:
 
 
 class _Supported:
-    """The remaining checks that upstream applies to each schema node."""
+    """The checks that upstream applies to each schema node besides the structural ones, such as for unsupported
+    keywords.
+    """
 
     def __init__(self) -> None:
         self.found: list[FieldError] = []

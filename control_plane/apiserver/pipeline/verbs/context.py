@@ -71,7 +71,7 @@ class Encoding(NamedTuple):
     stored: JsonObject
     """The object in the storage version, which may be `obj` itself."""
     value: bytes
-    """`stored`, encoded for etcd."""
+    """The bytes to write to etcd: the encoded form of `stored`."""
 
 
 async def encode_for_storage(served: ServedResource, obj: JsonObject) -> Encoding:

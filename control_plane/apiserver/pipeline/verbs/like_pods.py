@@ -17,7 +17,7 @@ from argosy.objects.types import JsonObject
 
 MOST_BYTES: Final = 16 << 10
 FAULTLESS: Final = Memo[bytes, None](128)
-"""The `likeness` keys of pods that passed validation."""
+"""The cache keys (see `likeness`) of pods that passed validation without errors or warnings."""
 _OWN: Final = ("name", "uid", "creationTimestamp", "managedFields")
 _TOKEN_VOLUME: Final = re.compile(f'"{VOLUME_PREFIX}[{generate.ALPHABET}]{{{generate.SUFFIX_CHARS}}}"'.encode())
 

@@ -53,7 +53,9 @@ async def list_(context: Context, request: Request) -> ListAnswer:
 
 
 async def list_stored(context: Context, request: Request) -> ListAnswer:
-    """List like `list_`, but without converting the entries to the requested version."""
+    """Return the objects that match a list request as they are stored, without converting them to the requested
+    version.
+    """
     result = await _list(context, request)
     _check_readable(request)
     return result

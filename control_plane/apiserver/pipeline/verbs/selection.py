@@ -20,7 +20,7 @@ class Selection:
     match: Callable[[JsonObject], bool] | None
     """The predicate on stored objects. None matches everything."""
     match_fields: Callable[[JsonObject], bool] | None
-    """Like `match`, but without the label selector."""
+    """The predicate on stored objects for the field selector and name only, without the label selector."""
     match_shown: Callable[[JsonObject], bool] | None
     """An extra predicate on converted custom objects, whose selectable fields depend on the requested version."""
     name: str

@@ -38,10 +38,12 @@ from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 MAX_ATTEMPTS: Final = 64
-"""Upstream retries without limit. A client times out long before this many attempts."""
+"""The maximum attempts of a conflicting write. Upstream has no limit, but a client times out long before this one."""
 
 Build = Callable[[Entry], Awaitable[JsonObject]]
-"""A function from the current entry to the validated new object in the storage version. The caller owns that."""
+"""A function that builds the validated new object, in the storage version, from the current entry.
+The caller may modify the result.
+"""
 
 
 async def update(context: Context, request: Request) -> ObjectAnswer:

@@ -41,7 +41,7 @@ class Entry:
 
     @staticmethod
     def decoder_with(complete: Complete) -> Callable[[str, bytes, int], Entry]:
-        """Return a decoder like `stored` that calls `complete` to fill in fields that earlier releases omitted."""
+        """Return a decoder for etcd values that calls `complete` to fill in fields that earlier releases omitted."""
 
         def decode(key: str, value: bytes, revision: int) -> Entry:
             entry = Entry.stored(key, value, revision)

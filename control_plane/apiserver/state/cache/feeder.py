@@ -52,7 +52,7 @@ PROGRESS_EVERY_S: Final = 0.1
 RECENT_WRITES: Final = 2048
 """The limit on the number of this server's own writes that are kept until the watch delivers them."""
 OWN_BYTES: Final = 32 << 20
-"""The limit on the total size of those writes (see `RECENT_WRITES`)."""
+"""The limit on the total size of this server's own writes that are kept until the watch delivers them."""
 MAX_BUFFERED_CHANGES: Final = 100_000
 """The limit on changes buffered while a new cache is being listed. Beyond it, the list starts over."""
 PROGRESS: Final = pb.WatchRequest(progress_request=pb.WatchProgressRequest())
@@ -80,7 +80,9 @@ class Listener(Protocol):
 
 
 class Feeder:
-    """Keeps the caches up to date while `run` runs. Caches are added before that, or during it for CRDs."""
+    """Keeps all watch caches up to date from one etcd watch, for as long as `run` runs.
+    Built-in caches are added before `run`, and those of CRDs while it runs.
+    """
 
     def __init__(self, store: Store) -> None:
         self._store = store

@@ -16,7 +16,7 @@ from argosy.control_plane.apiserver.state.cache.events import Change
 
 MAX_AGE_S: Final = 75.0
 KEPT_CHANGES: Final = 100
-"""A resource's newest changes do not expire by age."""
+"""The number of a resource's newest changes that never expire by age."""
 EXPIRE_EVERY_S: Final = 5.0
 MAX_TOTAL_BYTES: Final = 6 << 20
 """The limit for the JSON of all resources' changes. Decoded, they take about five times as much memory."""
@@ -31,7 +31,7 @@ class History:
         self._changes: deque[Change] = deque()
         self.size_bytes = 0
         self.oldest = 0
-        """A watch that resumes after this revision, or after a later one, misses nothing."""
+        """The oldest revision from which a watch can resume without missing a change."""
 
     def add(self, change: Change) -> None:
         self._changes.append(change)

@@ -82,7 +82,10 @@ class ResourceCache:
         return list(self.walk(namespace, field, value))
 
     def walk(self, namespace: str = "", field: str = "", value: str = "", start: str = "") -> Iterator[Entry]:
-        """Iterate over what `select` would return, from key `start`. Finish before the next change."""
+        """Iterate over objects in key order from key `start`, optionally in one namespace or with one indexed field
+        value.
+        Consume the iterator before the cache changes again.
+        """
         if field not in self._by_field:
             return self._ordered.walk(namespace, start)
         found = self._by_field[field].get(value, {})

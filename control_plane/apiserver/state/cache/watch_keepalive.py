@@ -30,7 +30,7 @@ class WatchKeepalive:
         self._timer = self._loop.call_later(ANSWER_S, self._check)
 
     def heard(self) -> None:
-        """Note that a response is being processed. Silence does not count until `listens` is called."""
+        """Suspend the idle timeout while a watch response is being processed, until `listens` is called."""
         self._busy = True
 
     def listens(self) -> None:

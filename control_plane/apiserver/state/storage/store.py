@@ -62,7 +62,7 @@ class Changed(Exception):
 
 
 class ClaimTaken(Exception):
-    """A key that a write tried to claim is already taken."""
+    """A write tried to allocate a Service IP or node port whose key already exists in etcd."""
 
     def __init__(self, key: str, revision: int) -> None:
         super().__init__(key)
@@ -73,7 +73,7 @@ class ClaimTaken(Exception):
 
 @dataclass(frozen=True)
 class Claims:
-    """The keys that a write takes, which must not exist yet, and the keys that it releases."""
+    """The allocation keys (Service IPs and node ports) that a write acquires, which must not exist yet, or releases."""
 
     take: Mapping[str, bytes] = field(default_factory=dict)
     release: Sequence[str] = ()

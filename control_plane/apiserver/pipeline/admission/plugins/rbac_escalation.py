@@ -83,7 +83,7 @@ class EscalationCheck(Plugin):
 
 
 _COLLECTION: Final = ("ownerReferences", "finalizers", "managedFields", "resourceVersion")
-"""Exempt metadata: what the garbage collector edits without holding the rules, and what every write changes."""
+"""Metadata fields whose changes need no escalation check: those that the garbage collector or any write changes."""
 
 
 def _matters(obj: JsonObject) -> JsonObject:

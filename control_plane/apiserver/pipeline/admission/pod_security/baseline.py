@@ -50,7 +50,7 @@ SELINUX_TYPES: Final = {
     "container_kvm_t": 0,
     "container_engine_t": 31,
 }
-"""The allowed SELinux types, each with the minor release that first allowed it. SYSCTLS has the same form."""
+"""The allowed SELinux types, each with the minor release that first allowed it. `SYSCTLS` has the same form."""
 SYSCTLS: Final = {
     "kernel.shm_rmid_forced": 0,
     "net.ipv4.ip_local_port_range": 0,

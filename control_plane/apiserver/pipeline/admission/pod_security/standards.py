@@ -119,7 +119,7 @@ BASELINE: Final = (
     VersionedCheck(baseline.sysctls),
     VersionedCheck(baseline.host_process),
 )
-"""The baseline checks. Here and in RESTRICTED, the order is that of upstream's messages."""
+"""The baseline checks. They and the restricted checks are in the order of upstream's messages."""
 RESTRICTED: Final = (
     VersionedCheck(restricted.escalation, since=8),
     VersionedCheck(restricted.capabilities, since=22, instead_of=baseline.capabilities),

@@ -33,7 +33,7 @@ class Invocation:
 
     policy: AdmissionPolicy
     binding: PolicyBinding | None
-    """None if the policy itself is misconfigured."""
+    """The policy's binding, or None if the policy itself is misconfigured."""
     served: ServedResource
     """The version in which the policy sees the object."""
     params: JsonObject | None = None

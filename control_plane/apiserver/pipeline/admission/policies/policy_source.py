@@ -21,7 +21,7 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class Matching:
-    """A MatchResources with its selectors parsed."""
+    """The MatchResources of a policy or binding, with its namespace and object selectors parsed."""
 
     spec: JsonObject
     namespaces: Selector
@@ -75,7 +75,9 @@ class AdmissionPolicy:
 
 
 class PolicySource:
-    """The validating or the mutating policies. `plurals` names the policy resource and the binding resource."""
+    """An index of either the validating or the mutating admission policies, by the resources that they match.
+    `plurals` names the policy resource and the binding resource.
+    """
 
     def __init__(self, resources: Resources, plurals: tuple[str, str]) -> None:
         policies, bindings = (resources.storage_resource(GROUP, plural) for plural in plurals)
