@@ -56,7 +56,7 @@ def published(data: Mapping[str, str]) -> Published:
     def names(key: str, *, lower: bool = True) -> tuple[str, ...]:
         found = orjson.loads(data.get(f"requestheader-{key}") or "[]")
         if not isinstance(found, list) or not all(isinstance(item, str) for item in found):
-            raise ValueError(f"requestheader-{key} is no list of strings")
+            raise ValueError(f"requestheader-{key} must be a list of strings")
         return tuple(item.lower() if lower else item for item in found)
 
     return Published(
@@ -71,7 +71,7 @@ def published(data: Mapping[str, str]) -> Published:
 
 
 class Trust:
-    """Authenticates requests to an aggregated API server. Call `load` first; `user` then reloads settings as needed."""
+    """Authenticates requests to an aggregated API server. Call `load` first; `user` reloads stale settings."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._maps = client.configmaps
@@ -95,7 +95,7 @@ class Trust:
             try:
                 await self.load()
             except (ApiError, ValueError) as error:
-                log.warning("cannot read who may be trusted", error=error)
+                log.warning("cannot reload the extension-apiserver-authentication ConfigMap", error=error)
         return self.published
 
     async def user(self, certificate: bytes, subject: object, headers: Sequence[tuple[str, str]]) -> User:

@@ -72,7 +72,7 @@ class AggregatedServer:
                 await self._trust.load()
                 break
             except (ApiError, ValueError) as error:
-                log.warning("cannot read whom to trust yet", error=error)
+                log.warning("cannot read the extension-apiserver-authentication ConfigMap yet; retrying", error=error)
                 await asyncio.sleep(RETRY_S)
         self._accept()
         server = web.Server(self._handle, access_log=None, handler_cancellation=True)
@@ -101,7 +101,7 @@ class AggregatedServer:
                 try:
                     self._tls.load_verify_locations(cadata=authority)
                 except ssl.SSLError as error:
-                    log.warning("an authority is no certificate", error=error)
+                    log.warning("ignoring a client CA that is not a valid certificate", error=error)
                 self._accepted.add(authority)
 
     async def _handle(self, http: web.BaseRequest) -> web.StreamResponse:
@@ -112,7 +112,7 @@ class AggregatedServer:
         except (asyncio.CancelledError, ConnectionError):
             raise
         except Exception as failure:
-            log.exception("a request failed", method=http.method, path=http.path)
+            log.exception("request failed", method=http.method, path=http.path)
             return _failure(errors.internal(type(failure).__name__))
 
     async def _answer(self, http: web.BaseRequest) -> web.StreamResponse:

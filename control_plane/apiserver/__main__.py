@@ -44,7 +44,7 @@ async def _once_ready(server: ApiServer, beside: Beside) -> None:
     try:
         await beside(server)
     except Exception:
-        log.exception("what runs beside the API server failed")
+        log.exception("a component embedded in the API server process failed; stopping")
         server.stop()
 
 

@@ -160,7 +160,7 @@ class ApiServer:
                 waiting.cancel()
         for task in tasks:
             if task.done() and not task.cancelled() and task.exception() is not None:
-                raise RuntimeError("a part of the API server ended") from task.exception()
+                raise RuntimeError("a background task of the API server failed") from task.exception()
         if waiting.done() and not waiting.cancelled():
             waiting.result()
 
@@ -180,7 +180,7 @@ class ApiServer:
                 await self.parts.feeder.consistent()
                 return
             except ApiError as error:
-                log.warning("cannot set up the cluster yet", error=error.message)
+                log.warning("cannot create the cluster's initial objects yet; retrying", error=error.message)
                 await asyncio.sleep(START_RETRY_S)
 
     async def _offer_recording(self) -> None:

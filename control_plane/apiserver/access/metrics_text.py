@@ -22,19 +22,23 @@ class _Collector(Collector):
         from argosy.control_plane.apiserver.access.metrics import BUCKETS
 
         metrics = self._metrics
-        seconds = HistogramMetricFamily("apiserver_request_duration_seconds", "Time to answer", labels=["verb"])
+        seconds = HistogramMetricFamily(
+            "apiserver_request_duration_seconds", "Request latency in seconds", labels=["verb"]
+        )
         for verb, row in metrics.seconds.items():
             counts = accumulate(row[:-1])
             seconds.add_metric([verb], list(zip([*map(str, BUCKETS), "+Inf"], counts, strict=True)), row[-1])
-        listed = CounterMetricFamily("apiserver_cache_list_returned_objects_total", "Objects in lists")
+        listed = CounterMetricFamily(
+            "apiserver_cache_list_returned_objects_total", "Objects returned by list requests"
+        )
         listed.add_metric([], metrics.listed_objects)
         return [seconds, listed, *_audit_metrics(metrics.audit), *_flows(metrics.flows)]
 
 
 def _audit_metrics(counters: Counters) -> list[Metric]:
-    events = CounterMetricFamily("apiserver_audit_event_total", "Audit events made")
+    events = CounterMetricFamily("apiserver_audit_event_total", "Audit events generated")
     events.add_metric([], counters.events)
-    lost = CounterMetricFamily("apiserver_audit_error_total", "Audit events lost, by where", labels=["plugin"])
+    lost = CounterMetricFamily("apiserver_audit_error_total", "Audit events lost, by plugin", labels=["plugin"])
     for plugin, count in counters.errors.items():
         lost.add_metric([plugin], count)
     levels = CounterMetricFamily("apiserver_audit_level_total", "Requests by audit level", labels=["level"])
@@ -46,13 +50,15 @@ def _audit_metrics(counters: Counters) -> list[Metric]:
 def _flows(control: FlowControl) -> list[Metric]:
     """Return the API Priority and Fairness metrics."""
     name = "apiserver_flowcontrol_"
-    seats = GaugeMetricFamily(f"{name}nominal_limit_seats", "Seats of a level", labels=["priority_level"])
+    seats = GaugeMetricFamily(
+        f"{name}nominal_limit_seats", "Nominal seats of each priority level", labels=["priority_level"]
+    )
     per_schema = ["priority_level", "flow_schema"]
-    executing = GaugeMetricFamily(f"{name}current_executing_requests", "Requests being answered", labels=per_schema)
+    executing = GaugeMetricFamily(f"{name}current_executing_requests", "Requests being executed", labels=per_schema)
     waiting = GaugeMetricFamily(f"{name}current_inqueue_requests", "Requests waiting for a seat", labels=per_schema)
     seated = CounterMetricFamily(f"{name}dispatched_requests_total", "Requests that got a seat", labels=per_schema)
     refused = CounterMetricFamily(
-        f"{name}rejected_requests_total", "Requests that got none", labels=[*per_schema, "reason"]
+        f"{name}rejected_requests_total", "Requests rejected without a seat", labels=[*per_schema, "reason"]
     )
     for level in control.levels.values():
         seats.add_metric([level.name], level.seats)

@@ -68,7 +68,7 @@ class DefinitionCleanup:
             try:
                 await self._once(name, crd, served)
             except ApiError as error:
-                log.warning("cannot delete a custom resource's objects yet", name=name, error=error.message)
+                log.warning("cannot delete a CRD's custom resources; retrying", name=name, error=error.message)
             await asyncio.sleep(pause_s)
             pause_s = min(2 * pause_s, MAX_AGAIN_S)
 

@@ -120,7 +120,7 @@ class CustomResources:
             except ApiError as error:
                 self._again(name, error.message)
             except Exception as error:  # One failing CRD must not block the others.
-                log.exception("a custom resource definition cannot be followed", name=name)
+                log.exception("failed to sync a CRD", name=name)
                 self._again(name, type(error).__name__)
             else:
                 self._retry_s.pop(name, None)
@@ -128,7 +128,7 @@ class CustomResources:
     def _again(self, name: str, reason: str) -> None:
         pause_s = self._retry_s.get(name, RETRY_S)
         self._retry_s[name] = min(2 * pause_s, MAX_RETRY_S)
-        log.warning("tries a custom resource definition again", name=name, reason=reason)
+        log.warning("retrying a CRD sync", name=name, reason=reason)
 
         def wake() -> None:
             self._timers.pop(name, None)
@@ -201,7 +201,7 @@ class CustomResources:
         storage = next(version for version in versions if version.storage)
         builtin = self._context.resources.storage_resource(storage.kind.group, storage.kind.plural)
         if builtin is not None and builtin.custom is None:
-            log.error("a custom resource cannot take the place of a built-in one", name=name)
+            log.error("a CRD cannot replace a built-in resource", name=name)
             return
         nodes = {version.kind.api_version: version.node for version in versions}
         codec = CustomCodec(storage.kind.kind, nodes, storage.kind.api_version, self._conversions.of(crd))
@@ -219,7 +219,7 @@ class CustomResources:
             stored, [_serve_version(version, cache, codec, listed) for version in versions if version.served]
         )
         self._served[name] = (mark, versions, codec, cache)
-        log.info("a custom resource is served", name=name, versions=[v.kind.version for v in versions if v.served])
+        log.info("serving a custom resource", name=name, versions=[v.kind.version for v in versions if v.served])
 
     def _forget_schemas(self, name: str) -> None:
         current = self._served.get(name)
@@ -235,7 +235,7 @@ class CustomResources:
             del self._served[name]
             self._context.resources.remove(kind.group, kind.plural)
             self._context.feeder.remove(current[3])
-            log.info("a custom resource is no longer served", name=name)
+            log.info("stopped serving a custom resource", name=name)
         assert self._definitions is not None
         group = name.partition(".")[2]
         for entry in self._definitions.cache.select():

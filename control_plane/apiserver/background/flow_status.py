@@ -41,7 +41,7 @@ class FlowStatus:
                 for entry in list(self._schemas.cache.entries()):
                     await self._reconcile(entry.obj)
             except ApiError as error:
-                log.warning("tries to write a flow schema's status again", error=error.message)
+                log.warning("cannot update a FlowSchema's status; retrying", error=error.message)
                 await asyncio.sleep(RETRY_S)
             else:
                 await changed.wait()

@@ -46,7 +46,11 @@ class PolicyStatus:
                     try:
                         await self._reconcile(name)
                     except ApiError as error:
-                        log.warning("tries to write a policy's status again", policy=name, error=error.message)
+                        log.warning(
+                            "cannot update a ValidatingAdmissionPolicy's status; retrying",
+                            policy=name,
+                            error=error.message,
+                        )
                     else:
                         del self._pending[name]
                 items = await watcher.next(RETRY_S if self._pending else IDLE_S)

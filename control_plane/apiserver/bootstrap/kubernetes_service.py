@@ -89,7 +89,7 @@ class EndpointReconciler:
                 await self._sign_of_life()
                 await self._reconcile(await self._living())
             except (ApiError, Changed, ValueError) as error:
-                log.warning("cannot keep the kubernetes endpoints", error=error)
+                log.warning("cannot reconcile the kubernetes Service's endpoints", error=error)
                 pause_s = min(pause_s, RETRY_S)
             await asyncio.sleep(pause_s)
         await asyncio.Event().wait()

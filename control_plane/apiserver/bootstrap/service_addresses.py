@@ -33,7 +33,9 @@ async def ensure(parts: Parts) -> None:
                     await parts.store.create(key, addresses.claim(address, entry.obj))
                 except Changed:
                     continue
-                log.warning("a clusterIP was not allocated, repaired", service=entry.key, address=address)
+                log.warning(
+                    "created the missing IPAddress for a Service's cluster IP", service=entry.key, address=address
+                )
 
 
 async def _default_range(parts: Parts) -> None:
@@ -50,7 +52,7 @@ async def _default_range(parts: Parts) -> None:
         await own_writes.ensure(parts.pipeline, [obj])
     elif service_cidr.cidrs(present.obj) != wanted and not meta.is_deleting(present.obj):
         if service_cidr.validate_update(obj, present.obj):
-            log.warning("the ServiceCIDR shows another range than the configured one", name=name, configured=wanted)
+            log.warning("the default ServiceCIDR does not match --service-cidr", name=name, configured=wanted)
             await own_writes.ensure(parts.pipeline, [_inconsistent(parts, present.obj, wanted)])
         else:
             await own_writes.update(parts.pipeline, {**present.obj, "spec": {"cidrs": wanted}})

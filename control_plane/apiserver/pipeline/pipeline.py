@@ -159,7 +159,10 @@ def check_named(verb: str, resource: tuple[str, str], name: str, subresource: st
     """
     if not subresource and verb in ("create", "list", "deletecollection"):
         if name and verb == "create":
-            message = "an object is created by the name in it; a request names one only to create a subresource"
+            message = (
+                "a create request must not name the object in its target unless it is for a subresource; set "
+                "metadata.name instead"
+            )
             raise errors.status_error(405, "MethodNotAllowed", message)
         if name:
             raise not_allowed()

@@ -109,13 +109,13 @@ class WebhookClient:
         if response.status < 200 or response.status > 206:
             raise WebhookError(_refusal(response), min(response.status, 600))
         if len(response.body) > max_answer_bytes:
-            raise WebhookError(f'Post "{url}": the answer is larger than {max_answer_bytes} bytes')
+            raise WebhookError(f'Post "{url}": the response is larger than {max_answer_bytes} bytes')
         try:
             answer = orjson.loads(response.body)
         except orjson.JSONDecodeError as error:
             raise WebhookError(f"couldn't get version/kind; json parse error: {error}") from None
         if not isinstance(answer, dict):
-            raise WebhookError("couldn't get version/kind; json parse error: the answer is no object")
+            raise WebhookError("couldn't get version/kind; json parse error: the response is not an object")
         return answer
 
     def _place(self, config: JsonObject, url: str) -> _Place:

@@ -49,7 +49,7 @@ def make(config: Config, host: Host, counters: Counters) -> Auditor | None:
     Raises ValueError if a flag or the policy is invalid, and OSError if the log cannot be opened.
     """
     if config.audit_log_format != FORMAT:
-        raise ValueError(f"--audit-log-format {config.audit_log_format} is not supported: json is")
+        raise ValueError(f"--audit-log-format {config.audit_log_format} is not supported; use json")
     for flag, value in (
         ("--audit-log-maxage", config.audit_log_maxage),
         ("--audit-log-maxbackup", config.audit_log_maxbackup),
@@ -61,7 +61,7 @@ def make(config: Config, host: Host, counters: Counters) -> Auditor | None:
     if policy is None or not config.audit_log_path:
         if policy is not None or config.audit_log_path:
             missing = "--audit-log-path" if policy is not None else "--audit-policy-file"
-            log.warning("nothing is audited: a flag is missing", flag=missing)
+            log.warning("audit logging is disabled because a required flag is missing", flag=missing)
         return None
     return Auditor(policy, Writer(_target(config, host), counters), counters, host.clock)
 

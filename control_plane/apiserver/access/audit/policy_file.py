@@ -39,13 +39,13 @@ def load(path: str) -> AuditPolicy:
         with open(path, "rb") as file:
             text = file.read(MAX_BYTES + 1)
     except OSError as error:
-        raise ValueError(f"the audit policy {path} cannot be read: {error.strerror}") from None
+        raise ValueError(f"cannot read the audit policy {path}: {error.strerror}") from None
     try:
         if len(text) > MAX_BYTES:
-            raise ValueError(f"larger than {MAX_BYTES} bytes")
+            raise ValueError(f"the file is larger than {MAX_BYTES} bytes")
         return parse(text)
     except ValueError as error:
-        raise ValueError(f"the audit policy {path} is refused: {error}") from None
+        raise ValueError(f"invalid audit policy {path}: {error}") from None
 
 
 def parse(text: bytes) -> AuditPolicy:
@@ -55,7 +55,7 @@ def parse(text: bytes) -> AuditPolicy:
     except yaml_io.YamlError as error:
         raise ValueError(f"yaml: {error}") from None
     if not isinstance(loaded, dict):
-        raise ValueError("it is no object")
+        raise ValueError("the document must be an object")
     if duplicates:
         raise ValueError(", ".join(map(str, duplicates)))
     given = (loaded.get("apiVersion"), loaded.get("kind"))

@@ -49,7 +49,7 @@ class Writer:
             self._counters.failed("buffered", 1)
             if not self._dropping:
                 self._dropping = True
-                log.warning("the audit log does not keep up, events are dropped", waiting=len(self._lines))
+                log.warning("audit log buffer is full; dropping events", waiting=len(self._lines))
             return
         self._dropping = False
         self._taken_bytes += len(line)
@@ -63,7 +63,7 @@ class Writer:
         self._there.set()
         self._thread.join(timeout_s)
         if self._thread.is_alive():
-            log.warning("the audit log's last events could not be written in time", waiting=len(self._lines))
+            log.warning("timed out flushing the audit log", waiting=len(self._lines))
 
     def _run(self) -> None:
         while True:
@@ -88,10 +88,10 @@ class Writer:
         except Exception as error:  # The thread must survive any failure.
             self._counters.failed("log", len(batch))
             if not self._failing:
-                log.error("the audit log cannot be written, events are lost", error=error)
+                log.error("cannot write the audit log; events are being lost", error=error)
             self._failing = True
         else:
             if self._failing:
-                log.info("the audit log can be written again")
+                log.info("audit log writes have recovered")
             self._failing = False
         self._written_bytes += size_bytes

@@ -35,7 +35,7 @@ def authorizers(modes: Sequence[str], resources: Resources, rbac: Rbac) -> tuple
         raise ValueError(f"--authorization-mode needs one of {', '.join(MODES)}")
     for mode in modes:
         if mode not in found:
-            raise ValueError(f"--authorization-mode: {mode!r} is not supported; there are {', '.join(MODES)}")
+            raise ValueError(f"--authorization-mode: {mode!r} is not supported; choose from {', '.join(MODES)}")
     return tuple(found[mode] for mode in modes)
 
 
@@ -46,6 +46,6 @@ def answers_anonymous(modes: Sequence[str], wanted: bool) -> bool:
     pkg/kubeapiserver/options/authentication.go).
     """
     if wanted and "AlwaysAllow" in modes:
-        log.warning("anonymous callers are not answered: AlwaysAllow would let them do everything")
+        log.warning("anonymous authentication is disabled because AlwaysAllow would give anonymous users full access")
         return False
     return wanted

@@ -17,7 +17,9 @@ def read(path: str) -> dict[str, User]:
             if not row:
                 continue
             if len(row) < 3 or not row[0]:
-                raise ValueError(f"--token-auth-file {path}, line {rows.line_num}: not token,user,uid and groups")
+                raise ValueError(
+                    f"--token-auth-file {path}, line {rows.line_num}: expected token,user,uid and optional groups"
+                )
             token, name, uid = row[:3]
             groups = tuple(group.strip() for group in row[3].split(",") if group.strip()) if len(row) > 3 else ()
             found[token] = User(name, (*groups, AUTHENTICATED), uid)

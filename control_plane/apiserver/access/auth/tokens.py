@@ -158,7 +158,7 @@ class Tokens:
         account = private.get("serviceaccount") or {}
         name, uid = str(account.get("name", "")), str(account.get("uid", ""))
         if claims.get("sub") != f"{SUBJECT_PREFIX}{namespace}:{name}":
-            raise TokenError("the subject is another one than the service account")
+            raise TokenError("the token's subject does not match its service account")
         bound: list[tuple[ResourceCache, str, Any]] = [(self._accounts, f"{namespace}/{name}", uid)]
         extra: dict[str, tuple[str, ...]] = {}
         if claims.get("jti"):
@@ -189,7 +189,7 @@ class Tokens:
         """Raise TokenError unless the object exists with this UID and has been terminating for at most DELETED_S."""
         entry = cache.get(key)
         if entry is None or meta.uid(entry.obj) != uid:
-            raise TokenError(f"{cache.prefix}{key}, which the token is bound to, is gone")
+            raise TokenError(f"{cache.prefix}{key}, which the token is bound to, no longer exists")
         deleted = meta.metadata(entry.obj).get("deletionTimestamp")
         if deleted and parse_rfc3339(deleted) < self._host.clock.now() - DELETED_S:
             raise TokenError(f"{cache.prefix}{key}, which the token is bound to, has been deleted")

@@ -140,4 +140,6 @@ def failure_of(status: int, body: bytes) -> ApiError:
     text = body[:512].decode("utf-8", "replace").strip()
     reasons = {400: "BadRequest", 401: "Unauthorized", 403: "Forbidden", 404: "NotFound", 429: "TooManyRequests"}
     reason = reasons.get(status, "ServiceUnavailable" if status == 503 else "InternalError")
-    return errors.status_error(status if status >= 400 else 502, reason, text or f"the server answered {status}")
+    return errors.status_error(
+        status if status >= 400 else 502, reason, text or f"the server responded with status {status}"
+    )

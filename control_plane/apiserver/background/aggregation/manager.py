@@ -139,7 +139,7 @@ class AggregationManager:
                         self._parts.progress.await_all(progress.DISCOVERY, self._remote_names())
                     seen, done_at = groups, now
                 except (ApiError, OSError, ValueError) as error:
-                    log.warning("cannot register the served versions yet", error=error)
+                    log.warning("cannot register the local APIServices yet; retrying", error=error)
             await asyncio.sleep(REGISTER_EVERY_S)
 
     def _remote_names(self) -> list[str]:
@@ -248,5 +248,7 @@ class AggregationManager:
         status = meta.status(obj)
         listed = conditions.with_condition(status.get("conditions") or (), condition)
         new = {**obj, "status": {**status, "conditions": listed}}
-        log.info("availability of an API", name=meta.name(obj), available=verdict.available, why=verdict.reason)
+        log.info(
+            "APIService availability changed", name=meta.name(obj), available=verdict.available, why=verdict.reason
+        )
         await own_writes.update_if_unchanged(self._pipeline, self._served, new, "status", own_writes.MANAGER)

@@ -49,7 +49,7 @@ class Progress:
             self._pending[step].clear()
 
     def await_all(self, step: str, names: Iterable[str]) -> None:
-        """Complete a startup step once all of the named APIServices have been checked, including any checked already."""
+        """Complete a startup step once all of the named APIServices have been checked, now or earlier."""
         self._pending[step] = set(names) - self._names
 
     def settle(self, name: str) -> None:

@@ -101,7 +101,7 @@ class RemoteDocuments:
                 return found
         status, body = await self.fetch(remote, remote.path)
         if status != 200:
-            raise Unusable(f"{remote.path} answered {status}")
+            raise Unusable(f"{remote.path} returned status {status}")
         return _plain(body, remote)
 
     async def _openapi_v3(self, remote: Remote) -> str:
@@ -139,7 +139,7 @@ class RemoteDocuments:
                 finally:
                     answer.close()
         except TimeoutError:
-            raise Unusable(f"{path} was not answered in time") from None
+            raise Unusable(f"the request for {path} timed out") from None
         except ApiError as error:
             raise Unusable(error.message) from None
         except HttpFailure as error:
@@ -150,9 +150,9 @@ def _load(body: bytes) -> JsonObject:
     try:
         found = orjson.loads(body)
     except orjson.JSONDecodeError as error:
-        raise Unusable(f"an answer is no JSON: {error}") from None
+        raise Unusable(f"the response is not valid JSON: {error}") from None
     if not isinstance(found, dict):
-        raise Unusable("an answer is no object")
+        raise Unusable("the response is not a JSON object")
     return found
 
 
@@ -180,7 +180,7 @@ def _plain(body: bytes, remote: Remote) -> list[JsonObject]:
     """
     found = _load(body)
     if found.get("kind") != "APIResourceList":
-        raise Unusable(f"{remote.path} is no APIResourceList")
+        raise Unusable(f"{remote.path} did not return an APIResourceList")
     result: dict[str, JsonObject] = {}
     subresources: list[tuple[str, str, JsonObject]] = []
     for item in _dicts(found.get("resources")):

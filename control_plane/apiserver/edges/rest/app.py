@@ -145,7 +145,7 @@ class Rest:
                 if record is not None:
                     record.completes(0)
                 return connections.nothing()
-            log.exception("a request failed", method=http.method, path=http.path)
+            log.exception("request failed", method=http.method, path=http.path)
             response = responses.error(http, errors.internal(type(failure).__name__))
             if record is not None:
                 record.panics(failure)

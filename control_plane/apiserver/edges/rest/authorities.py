@@ -30,7 +30,9 @@ def name_authorities(context: ssl.SSLContext, bundle: str) -> None:
         load, name = openssl.SSL_load_client_CA_file, openssl.SSL_CTX_set_client_CA_list
         pointer = _ssl_ctx(openssl, context)
     except (OSError, AttributeError, ValueError) as error:
-        log.warning("cannot name the client CAs in TLS handshakes; clients must choose a certificate", error=error)
+        log.warning(
+            "cannot advertise the client CAs in TLS handshakes; clients must choose a certificate", error=error
+        )
         return
     load.argtypes, load.restype = [ctypes.c_char_p], ctypes.c_void_p
     name.argtypes, name.restype = [ctypes.c_void_p, ctypes.c_void_p], None

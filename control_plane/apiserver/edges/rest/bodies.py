@@ -42,7 +42,7 @@ async def read(request: web.BaseRequest, caller: str) -> bytes:
             async with _PLACES.of(caller):
                 return await _take(request)
     except web.RequestPayloadError as error:
-        raise errors.bad_request(f"the body of the request cannot be read: {error}") from None
+        raise errors.bad_request(f"cannot read the request body: {error}") from None
     except TimeoutError:
         raise errors.timeout("Timeout: request did not complete within the allotted timeout", 0) from None
 

@@ -88,7 +88,10 @@ class Connection(web.RequestHandler):
         if loop.time() - from_s < UNREAD_S:
             self._unread = loop.call_later(UNREAD_CHECK_S, self._check_unread, taken, from_s)
         elif self.transport is not None:
-            log.info("an answer that nobody reads is cut", peer=str(self.transport.get_extra_info("peername")))
+            log.info(
+                "closing a connection whose client stopped reading the response",
+                peer=str(self.transport.get_extra_info("peername")),
+            )
             self.transport.abort()
 
     def asks(self) -> None:
@@ -107,7 +110,7 @@ class Connection(web.RequestHandler):
     ) -> web.StreamResponse:
         """Respond to input that is not valid HTTP. `Rest.handle` deals with all other errors."""
         self.asks()
-        log.debug("a client sent no valid HTTP", peer=request.remote, reason=str(exc or message)[:200])
+        log.debug("received an invalid HTTP request", peer=request.remote, reason=str(exc or message)[:200])
         text = "431 Request Header Fields Too Large" if isinstance(exc, LineTooLong) else "400 Bad Request"
         response = web.Response(status=int(text[:3]), text=text)
         response.force_close()

@@ -74,7 +74,7 @@ class Health:
                 return responses.text(http, "404 page not found\n", 404)
             if self.metrics.observe(name, endpoint, checks[name]()):
                 return responses.text(http, "ok")
-            return responses.text(http, f"internal server error: {name} is not well\n", 500)
+            return responses.text(http, f"internal server error: {name} is unhealthy\n", 500)
         excluded = http.query.getall("exclude", [])
         lines, good = [], True
         for check_name, check in checks.items():

@@ -60,8 +60,8 @@ MOST_STREAMS: Final = 100
 """The limit on concurrent streams per connection, as upstream. Go clients open another connection beyond it."""
 MOST_HEADERS: Final = 128
 _CONTINUE: Final = literal(b":status", b"100")
-_MISPLACED: Final = refusal(400, "pseudo-headers come first, and once")
-_NOWHERE: Final = refusal(400, "no method or no path")
+_MISPLACED: Final = refusal(400, "pseudo-headers must come first and must not be repeated")
+_NOWHERE: Final = refusal(400, "the request has no valid :method or :path")
 
 log = logs.get("apiserver.edges.rest.http2")
 
@@ -99,7 +99,7 @@ def _common(fields: tuple[Field, ...]) -> Common | bytes:
             pseudo[name] = value
             continue
         if name in CONNECTION_HEADERS or name != name.lower():
-            return refusal(400, "a header that HTTP/2 does not have")
+            return refusal(400, "a header is not allowed in HTTP/2")
         raw.append((name, value))
         text = value.decode("utf-8", "surrogateescape")
         if name == b"cookie":
@@ -215,7 +215,7 @@ class RestStream(Exchange):
         self._pending.clear()
         self.wake()
         if not self._ended and self._body is not EMPTY_PAYLOAD:
-            self._body.set_exception(ConnectionResetError("the client went away"))
+            self._body.set_exception(ConnectionResetError("the client disconnected"))
         self.stop()
 
     def stop(self) -> None:
@@ -224,7 +224,11 @@ class RestStream(Exchange):
 
     def check_late(self, now_s: float) -> None:
         if self.is_unread(now_s) and not self._link.is_lasting:
-            log.info("an answer that nobody reads is cut", path=self._head.message.path, peer=self._connection.peer)
+            log.info(
+                "resetting a stream whose client stopped reading the response",
+                path=self._head.message.path,
+                peer=self._connection.peer,
+            )
             self.cut()
 
     def refuse_more(self) -> None:
@@ -278,7 +282,7 @@ class RestStream(Exchange):
             and (error := task.exception()) is not None
             and not isinstance(error, ConnectionError)
         ):
-            log.error("an answer failed", path=self._head.message.path, error=repr(error))
+            log.error("failed to send a response", path=self._head.message.path, error=repr(error))
         self.cut()
         # Break the reference cycle, so that memory is freed now and reused by the next request while still cached.
         del self._link, self._body
@@ -324,14 +328,14 @@ class ResponseWriter(AbstractStreamWriter):
         block = fields_of(int(status_line.split(" ", 2)[1]), headers)
         stream = self._stream
         if stream.is_over:
-            raise ConnectionResetError("the client went away")
+            raise ConnectionResetError("the client disconnected")
         connection = stream.connection
         connection.write(frames.header_block(stream.id, 0, block, connection.max_frame_bytes))
 
     async def write(self, chunk: bytes | bytearray | memoryview) -> None:
         """Send a chunk and wait until it is sent, so that a watcher that does not read blocks only its own watch."""
         if self._stream.is_over:
-            raise ConnectionResetError("the client went away")
+            raise ConnectionResetError("the client disconnected")
         if chunk:
             self.output_size += len(chunk)
             self._stream.queue(bytes(chunk))
@@ -348,7 +352,7 @@ class ResponseWriter(AbstractStreamWriter):
             await stream.room()
             async with stream.connection.making:
                 if stream.is_over:
-                    raise ConnectionResetError("the client went away")
+                    raise ConnectionResetError("the client disconnected")
                 size = stream.room_bytes
                 if size:
                     chunk = await make(size)
@@ -373,7 +377,7 @@ class ResponseWriter(AbstractStreamWriter):
         """Do nothing: HTTP/2 frames carry their own length."""
 
     def enable_compression(self, encoding: str = "deflate", strategy: int | None = None) -> None:
-        raise NotImplementedError("bodies are packed before they are written")
+        raise NotImplementedError("compress the body before writing it")
 
 
 class StreamLink:

@@ -33,7 +33,7 @@ async def listen(parts: Parts, config: Config, host: Host) -> tuple[Rest, list[t
     Raises ValueError if no certificate or key is configured, and OSError if a file or an address is unusable.
     """
     if not config.certificate or not config.key:
-        raise ValueError("REST is served over TLS: --certificate and --key are needed")
+        raise ValueError("the REST API is served over TLS; set --certificate and --key")
     tls = server_tls(config.client_ca or config.ca, config.certificate, config.key)
     address = host_port(config.advertise_address or "127.0.0.1", config.advertise_port)
     aggregation = parts.aggregation

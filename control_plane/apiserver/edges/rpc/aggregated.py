@@ -63,7 +63,7 @@ class GrpcAggregated:
         items, metadata = found.get("items") or [], found.get("metadata") or {}
         kind = str(found.get("kind") or "").removesuffix("List")
         if not isinstance(items, list) or not all(isinstance(item, dict) for item in items):
-            raise errors.internal(f"{remote.name} answered with something that is no list")
+            raise errors.internal(f"{remote.name} returned a response that is not a list")
         for item in items:
             # List items omit apiVersion and kind, which gRPC clients need on every object.
             item.setdefault("apiVersion", found.get("apiVersion"))
@@ -82,7 +82,7 @@ class GrpcAggregated:
         async for event in self._calls.watch(remote, target, user, options, record):
             kind = _EVENTS.get(str(event.get("type")))
             if kind is None:
-                raise errors.internal("an event of an aggregated API makes no sense")
+                raise errors.internal("an aggregated API sent a malformed watch event")
             message = pb.WatchEvents()
             item = message.events.add()
             item.type, item.json = kind, orjson.dumps(event["object"])

@@ -70,7 +70,7 @@ class AggregatedCalls:
             if found.watch or (
                 verb == "list" and query_values.boolean(dict(parse_qsl(parts.query)).get("watch", "false"))
             ):
-                raise errors.bad_request("GetRaw gives one answer; a watch is asked for by Watch")
+                raise errors.bad_request("GetRaw returns a single response; use Watch to watch")
         self._authorization.check(action, record)
         return (await self._exchange(remote, user, "GET", path))[0]
 
@@ -139,7 +139,7 @@ class AggregatedCalls:
     def _check(self, verb: str, target: Any, user: User, record: Record | None) -> None:
         if any("/" in part for part in (target.namespace, target.resource, target.name, target.subresource)):
             # A slash, even as %2F, would start a new path segment and so reach something that was not authorized.
-            raise errors.bad_request("the parts of a target hold no slash")
+            raise errors.bad_request("a target's namespace, resource, name and subresource must not contain '/'")
         self._authorization.check(
             Action(user, verb, target.group, target.resource, target.subresource, target.namespace, target.name),
             record,
@@ -183,13 +183,13 @@ class AggregatedCalls:
                     finally:
                         answer.close()
         except TimeoutError:
-            raise errors.timeout(f"{remote.name} did not answer in time") from None
+            raise errors.timeout(f"{remote.name} did not respond in time") from None
         except AnswerTooLarge:
             raise
         except HttpFailure as error:
             raise errors.unavailable(f"error trying to reach service: {error}") from None
         if not isinstance(_json(content), dict):
-            raise errors.internal(f"{remote.name} answered with something that is no JSON object")
+            raise errors.internal(f"{remote.name} returned a response that is not a JSON object")
         warnings = [text for name, value in answer.headers if name == "warning" and (text := _warning(value))]
         return content, warnings
 
@@ -225,15 +225,15 @@ async def _events(answer: Response) -> AsyncIterator[JsonObject]:
             *lines, last = rest.split(b"\n")
             rest = bytearray(last)
             if len(rest) > MAX_EVENT_BYTES:
-                raise errors.internal("an event of an aggregated API is too large")
+                raise errors.internal("an aggregated API sent a watch event that is too large")
             for line in lines:
                 if line.strip():
                     event = _json(bytes(line))
                     if not isinstance(event, dict) or not isinstance(event.get("object"), dict):
-                        raise errors.internal("an event of an aggregated API makes no sense")
+                        raise errors.internal("an aggregated API sent a malformed watch event")
                     yield event
     except HttpFailure as error:
-        raise errors.unavailable(f"the watch broke off: {error}") from None
+        raise errors.unavailable(f"the watch was interrupted: {error}") from None
 
 
 def _json(body: bytes) -> Any:

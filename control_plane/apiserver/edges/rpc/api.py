@@ -163,7 +163,9 @@ class GrpcApi:
         """
         user = self._user(call)
         if call.metadata and any(key.lower().startswith("impersonate-") for key in call.metadata):
-            raise errors.status_error(501, "NotImplemented", "impersonation is not supported over gRPC, only by REST")
+            raise errors.status_error(
+                501, "NotImplemented", "impersonation is not supported over gRPC; use the REST API"
+            )
         return user
 
     def _guard(self, name: str, handler: Handler) -> Answering:
@@ -181,7 +183,7 @@ class GrpcApi:
             except RpcError:
                 raise
             except Exception as error:
-                log.exception("a call failed", method=call.method)
+                log.exception("gRPC call failed", method=call.method)
                 if record is not None:
                     record.panics(error)
                 raise rpc_error(errors.internal(f"{type(error).__name__}")) from None

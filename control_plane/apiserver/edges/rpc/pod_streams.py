@@ -89,7 +89,7 @@ class GrpcStreams:
         """Read the start frame, authorize and admit the call, and start the command. Raises ApiError on failure."""
         first = pb.ExecFrame.FromString(await anext(requests, b""))
         if not first.HasField("start"):
-            raise errors.bad_request("the first frame of Exec names the target and the options")
+            raise errors.bad_request("the first Exec frame must contain the target and the options")
         pod, node = await self._target(first.start.target, user, "exec", "create", record)
         query, target = query_of(first.start.options_json), first.start.target
         served = self._pipeline.context.resources.require("", "pods")
@@ -130,7 +130,7 @@ def query_of(options: bytes) -> dict[str, list[str]]:
     try:
         given: Any = orjson.loads(options) if options else {}
     except orjson.JSONDecodeError as error:
-        raise errors.bad_request(f"the options are no JSON: {error}") from None
+        raise errors.bad_request(f"the options are not valid JSON: {error}") from None
     if not isinstance(given, dict):
         raise errors.bad_request("the options must be an object")
     query: dict[str, list[str]] = {}

@@ -84,7 +84,7 @@ class NodeCheck:
         shown = names_of(connection.getpeercert() or {})
         others = {name for name in shown if name.startswith(NODE_PREFIX) or name == API_SERVER} - {self.user}
         if others or not self.names & shown:
-            raise HttpFailure(f"certificate is valid for {', '.join(sorted(shown)) or 'nobody'}, not {self.host}")
+            raise HttpFailure(f"certificate is valid for {', '.join(sorted(shown)) or 'no names'}, not {self.host}")
 
 
 def checker(node: JsonObject, host: str) -> NodeCheck:

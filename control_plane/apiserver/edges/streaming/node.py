@@ -42,8 +42,8 @@ def node_error(code: int, text: str, pod: JsonObject, subresource: str) -> ApiEr
         details = {"name": name, "kind": f"pods/{subresource}", "causes": [_cause(text)]}
         return status.status_error(404, "NotFound", message, details)
     if code in (401, 403):
-        return status.internal(f"the node refused the API server: {text}")
-    return status.internal(text or f"the node answered with code {code}")
+        return status.internal(f"the kubelet rejected the API server's request: {text}")
+    return status.internal(text or f"the kubelet responded with status {code}")
 
 
 def _cause(text: str) -> JsonObject:

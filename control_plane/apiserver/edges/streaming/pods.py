@@ -128,7 +128,7 @@ def forward_ports(query: Query) -> list[int]:
     try:
         ports = [int(text) for text in texts]
     except ValueError:
-        raise status.bad_request(f"ports: not numbers: {','.join(texts)}") from None
+        raise status.bad_request(f"ports must be numbers: {','.join(texts)}") from None
     if any(not 0 < port < 65_536 for port in ports):
         raise status.bad_request("ports must be between 1 and 65535")
     return ports

@@ -274,7 +274,7 @@ async def _pass_on(
     transport = request.transport
     if transport is None:
         answer.close()
-        raise ConnectionResetError("the client went away")
+        raise ConnectionResetError("the client disconnected")
     client = take_over(transport, request.protocol)
     try:
         kept = {name: value for name, value in answer.headers if name in PASSED_HEADERS}

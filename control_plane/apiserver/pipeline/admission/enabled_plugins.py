@@ -43,7 +43,7 @@ def switched(
     for flag, wanted in (("--enable-admission-plugins", enable), ("--disable-admission-plugins", disable)):
         for name in wanted:
             if name not in names and (flag.startswith("--disable") or name not in PARTS):
-                raise ValueError(f"{flag}: {name!r} is not supported; there are {known}")
+                raise ValueError(f"{flag}: {name!r} is not supported; choose from {known}")
     if both := sorted({*enable} & {*disable}):
         raise ValueError(f"--enable-admission-plugins and --disable-admission-plugins both name {', '.join(both)}")
     found = [plugin for plugin in on_request if plugin.name in enable]

@@ -36,7 +36,7 @@ class Addresses:
         self._cidrs = resources.require(service_cidr.GROUP, service_cidr.SERVICE_CIDR.plural).cache
         self._configured = {str(ipaddress.ip_network(cidr)): AddressRange(cidr, host.rng) for cidr in configured}
         if len({item.family for item in self._configured.values()}) < len(configured):
-            raise ValueError(f"the range of Services, {','.join(configured)}: one for each IP family is wanted")
+            raise ValueError(f"invalid Service CIDRs {','.join(configured)}: at most one per IP family is allowed")
         self._made = dict(self._configured)
         self._usable: list[AddressRange] = list(self._configured.values())
         self._seen = (0, 0)

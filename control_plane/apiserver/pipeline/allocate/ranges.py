@@ -90,7 +90,7 @@ class PortRange(_Namer):
     def __init__(self, text: str, rng: Rng) -> None:
         low, dash, high = text.partition("-")
         if not dash or not low.isdigit() or not high.isdigit() or not 0 < int(low) <= int(high) < 65536:
-            raise ValueError(f"not a port range: {text}")
+            raise ValueError(f"invalid port range {text}: expected LOW-HIGH, such as 30000-32767")
         self.low, self.high = int(low), int(high)
         size = self.high - self.low + 1
         self._numbers = Numbers(size, min(max(16, size // 32), 128), rng)

@@ -121,7 +121,7 @@ def _check_metadata(original: JsonObject, given: Any, api_version: str) -> JsonO
     Raises _Unusable if the webhook changed the object's identity or returned invalid metadata.
     """
     if not isinstance(given, dict):
-        raise _Unusable("it is no object")
+        raise _Unusable("not a JSON object")
     if given.get("apiVersion") != api_version:
         raise _Unusable(f"invalid groupVersion (expected {api_version}, received {given.get('apiVersion', '')})")
     if given.get("kind") != original.get("kind"):

@@ -76,6 +76,6 @@ class Bindings:
         """Bind the pod that the Binding names. Raises ApiError if that fails."""
         name = binding["metadata"].get("name") or ""
         if not name:
-            raise errors.bad_request("the name of the pod is missing")
+            raise errors.bad_request("metadata.name is required and must name the pod to bind")
         inner = replace(request, served=self._pods, name=name, subresource="binding")
         return (await bind(self._context, inner)).obj

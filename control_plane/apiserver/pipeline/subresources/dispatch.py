@@ -30,6 +30,6 @@ class Subresources:
             return None
         handler = self._handlers.get((kind.group, kind.plural, name)) or self._handlers.get(("*", "*", name))
         if handler is None:
-            detail = f"the subresource {kind.plural}/{name} is reached over a connection of its own"
+            detail = f"the subresource {kind.plural}/{name} requires a streaming connection"
             raise errors.status_error(501, "NotImplemented", detail)
         return await handler(context, request)

@@ -33,7 +33,9 @@ class TokenRequests:
     async def create(self, context: Context, request: Request) -> ObjectAnswer:
         """Handle POST serviceaccounts/NAME/token. Raises ApiError if the request is invalid or forbidden."""
         if self._tokens is None:
-            raise errors.status_error(501, "NotImplemented", "tokens need the flag --service-account-key")
+            raise errors.status_error(
+                501, "NotImplemented", "cannot issue tokens: the API server was started without --service-account-key"
+            )
         sent = await body.read(request, context.schemas, EXPECTED)
         name = sent["metadata"].get("name") or request.name
         if name != request.name:

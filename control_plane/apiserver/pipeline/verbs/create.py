@@ -121,7 +121,7 @@ async def _attempt(context: Context, request: Request, obj: JsonObject, record: 
         entry = entry_after_write(served, short, revision, encoding)
         context.feeder.wrote(key, entry)
         return entry
-    raise errors.internal("no free address or port was found; please try again")
+    raise errors.internal("cannot allocate a cluster IP or node port because of concurrent requests; try again")
 
 
 def _is_version(given: object) -> bool:

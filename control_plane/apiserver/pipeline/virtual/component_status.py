@@ -54,7 +54,7 @@ class ComponentStatuses:
         entry = self._resources.require("coordination.k8s.io", "leases").cache.get(f"kube-system/{name}")
         spec = meta.spec(entry.obj) if entry is not None else {}
         if not spec.get("holderIdentity") or not spec.get("renewTime"):
-            return f"nobody holds the lease kube-system/{name}"
+            return f"the lease kube-system/{name} has no holder"
         silent_s = self._clock.now() - parse_rfc3339(spec["renewTime"])
         if silent_s > spec.get("leaseDurationSeconds", 0):
             return f"{spec['holderIdentity']} has not renewed the lease kube-system/{name} for {int(silent_s)}s"

@@ -197,7 +197,8 @@ class Feeder:
                     "apiVersion": "v1",
                     "metadata": {},
                     "status": "Failure",
-                    "message": f"the watch cache has not reached revision {revision}, it is at {self.revision}",
+                    "message": f"timed out waiting for the watch cache to reach revision {revision}; it is at "
+                    f"{self.revision}",
                     "reason": "Timeout",
                     "details": {"retryAfterSeconds": 1},
                     "code": 504,
@@ -259,9 +260,9 @@ class Feeder:
                 await self._load()
                 await self._follow()
             except Compacted:
-                log.warning("the watch fell behind compaction, reading everything again")
+                log.warning("reloading all watch caches from etcd")
             except (ApiError, RpcError) as error:
-                log.warning("cannot read the store", error=str(error))
+                log.warning("cannot read from etcd", error=str(error))
                 await asyncio.sleep(RETRY_S)
 
     async def _read(self, prefix: str, cache: ResourceCache | None = None) -> tuple[list[tuple[str, Entry]], int]:
@@ -330,7 +331,7 @@ class Feeder:
         """Record that an object cannot be decrypted, so that readers get that error rather than NotFound."""
         routed = (cache, key[len(cache.prefix) :]) if cache is not None else self._route(key)
         if routed is not None and isinstance(routed[0], ResourceCache):
-            log.error("a stored object cannot be decrypted", key=key, error=why)
+            log.error("cannot decrypt a stored object", key=key, error=why)
             routed[0].unread[routed[1]] = why
 
     def mend(self) -> None:
@@ -343,7 +344,7 @@ class Feeder:
         try:
             return cache.decode(short, value, revision)
         except ValueError as error:
-            log.error("a stored object cannot be read and is left out", key=key, error=error)
+            log.error("skipping a stored object that cannot be decoded", key=key, error=error)
             return None
 
     async def _follow(self) -> None:
@@ -355,7 +356,7 @@ class Feeder:
             try:
                 await self._stream
             except RpcError as error:
-                log.warning("the watch broke, starting again", revision=self.revision, error=str(error))
+                log.warning("etcd watch failed; restarting it", revision=self.revision, error=str(error))
             except asyncio.CancelledError:
                 if self._mending:
                     self._mending = False
@@ -363,7 +364,7 @@ class Feeder:
                 if not self._given_up:
                     self._stream.cancel()
                     raise
-                log.warning("the watch stalled, starting again", revision=self.revision)
+                log.warning("etcd watch stalled; restarting it", revision=self.revision)
             if clock() - begun_s > STEADY_S:
                 pause_s = 0.0  # Readers are waiting, and another etcd member is available immediately.
             else:
@@ -391,7 +392,7 @@ class Feeder:
                     if response.compact_revision:
                         raise Compacted(str(response.compact_revision))
                     if response.canceled:
-                        log.warning("the store cancelled the watch", reason=response.cancel_reason)
+                        log.warning("etcd cancelled the watch", reason=response.cancel_reason)
                         return
                     await self._store.prepare(event.kv for event in response.events)
                     self._take(response)

@@ -39,7 +39,7 @@ class EndpointsFile:
         except FileNotFoundError:
             return None
         except (OSError, ValueError, TypeError, KeyError) as error:
-            log.warning("the file of the store's endpoints cannot be read", path=self._path, error=error)
+            log.warning("cannot read the saved etcd endpoints", path=self._path, error=error)
             return None
 
     def write(self, flags: Sequence[str], learned: StoredEndpoints) -> None:
@@ -51,4 +51,4 @@ class EndpointsFile:
                 json.dump(content, file)
             os.replace(temporary, self._path)
         except OSError as error:
-            log.warning("the store's endpoints cannot be kept", path=self._path, error=error)
+            log.warning("cannot save the etcd endpoints", path=self._path, error=error)

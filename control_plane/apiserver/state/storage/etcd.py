@@ -119,7 +119,9 @@ class EtcdClient:
             if there == fence:
                 return Outcome(response, retried)
             if patience.is_over:
-                raise errors.unavailable("the store is busy: others keep moving the fence of creations")
+                raise errors.unavailable(
+                    "etcd is busy: the create kept conflicting with retries from other API servers"
+                )
             self._fence = max(self._fence, there)
 
     async def _move_fence(self, passed: int) -> None:
@@ -229,7 +231,7 @@ class _Patience:
         if self.is_over:
             if error.code is Code.DEADLINE_EXCEEDED:
                 raise errors.timeout(f"etcdserver: request timed out ({error.message})") from None
-            raise errors.unavailable(f"the store cannot be reached: {error.message}") from None
+            raise errors.unavailable(f"cannot reach etcd: {error.message}") from None
         if self.spent >= endpoints:
             await asyncio.sleep(self._pause_s)
             self._pause_s = min(2 * self._pause_s, MAX_PAUSE_S)
@@ -284,7 +286,7 @@ def _raise_known(error: RpcError) -> None:
     if error.code is Code.RESOURCE_EXHAUSTED and "larger than max" in error.message:
         raise TooLarge(error.message) from None
     if error.code is Code.RESOURCE_EXHAUSTED:
-        raise errors.status_error(500, "InternalError", f"the store refuses writes: {error.message}") from None
+        raise errors.status_error(500, "InternalError", f"etcd is rejecting writes: {error.message}") from None
     if error.code is Code.INVALID_ARGUMENT and "request is too large" in error.message:
         raise RequestTooLarge from None
     if error.code not in _AWAY:

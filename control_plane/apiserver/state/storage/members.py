@@ -131,7 +131,7 @@ class Members:
             same = await _of_same_store(answering, candidates)
             chosen = [one for one in candidates if one in same or (one.address in used and one.address in listed)]
             if answering in same and chosen != list(self._endpoints.all):
-                log.info("the store's members", endpoints=",".join(one.address for one in chosen))
+                log.info("etcd endpoints changed", endpoints=",".join(one.address for one in chosen))
                 self._endpoints.use(chosen, answering)
         finally:
             await _close(one for one in candidates if one not in self._endpoints.all)

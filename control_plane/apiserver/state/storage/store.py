@@ -73,7 +73,7 @@ class ClaimTaken(Exception):
 
 @dataclass(frozen=True)
 class Claims:
-    """The allocation keys (Service IPs and node ports) that a write acquires, which must not exist yet, or releases."""
+    """The keys of Service IPs and node ports that a write acquires (they must not exist yet) or releases."""
 
     take: Mapping[str, bytes] = field(default_factory=dict)
     release: Sequence[str] = ()
@@ -189,7 +189,7 @@ class Store:
                 page = await self._page(prefix, start, count, revision)
             except TooLarge as error:
                 if count == 1:
-                    raise errors.internal(f'the key after "{start or prefix}" cannot be read: {error}') from None
+                    raise errors.internal(f'cannot read the key after "{start or prefix}": {error}') from None
                 count = max(count // 4, 1)
                 continue
             yield page

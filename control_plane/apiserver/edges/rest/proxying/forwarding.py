@@ -84,7 +84,7 @@ async def join(http: web.BaseRequest, answer: http1.Response) -> web.StreamRespo
     """Forward a 101 response, then relay bytes between the client's connection and the backend's."""
     transport = http.transport
     if transport is None:
-        raise ConnectionResetError("the client went away")
+        raise ConnectionResetError("the client disconnected")
     client = take_over(transport, http.protocol)
     try:
         kept = [(name, value) for name, value in answer.headers if name != "keep-alive"]

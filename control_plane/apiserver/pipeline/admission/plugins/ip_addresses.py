@@ -33,5 +33,5 @@ class ServiceAddresses(Plugin):
             return
         service = self._services.cache.decode(key, stored.value, stored.revision).obj
         if IP_PREFIX + meta.name(old) in held_by(service):
-            detail = f"it is a clusterIP of the Service {key}, and is deleted with it"
+            detail = f"it is a cluster IP of the Service {key}; delete the Service to release it"
             raise errors.forbidden(ip_address.GROUP, plural, meta.name(old), detail)

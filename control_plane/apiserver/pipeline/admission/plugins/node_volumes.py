@@ -51,12 +51,12 @@ class NodeVolumes:
         found = self._claims.get(f"{reference.get('namespace', '')}/{reference.get('name', '')}")
         claim = found.obj if found is not None else {}
         if not reference.get("uid") or meta.uid(claim) != reference["uid"] or storage.selected_node(claim) != node:
-            return f'node "{node}" can only create PersistentVolumes for claims whose selected node it is'
+            return f'node "{node}" can only create PersistentVolumes for PVCs that are scheduled to it'
         name = storage.volume_class(volume)
         if meta.name(volume) != f"pvc-{meta.uid(claim)}" or name != storage.claim_class(claim):
-            return f'node "{node}" can only create the PersistentVolume that the claim asks for'
+            return f'node "{node}" can only create a PersistentVolume whose name and storage class match its PVC'
         if self._provisioner(name) != storage.LOCAL_PATH_PROVISIONER:
-            return f'node "{node}" is no provisioner of storage class "{name}"'
+            return f'node "{node}" is not a provisioner for storage class "{name}"'
         return ""
 
     def _provisioner(self, class_name: str) -> str:

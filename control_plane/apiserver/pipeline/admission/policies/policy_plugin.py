@@ -99,5 +99,5 @@ def ignored(invocation: Invocation, fault: object) -> bool:
     """Return whether the policy's failurePolicy ignores errors, and log `fault` if so."""
     if not invocation.policy.ignores_failures:
         return False
-    log.warning("a policy failed, failing open", policy=invocation.policy.name, error=fault)
+    log.warning("admission policy failed; failing open", policy=invocation.policy.name, error=fault)
     return True

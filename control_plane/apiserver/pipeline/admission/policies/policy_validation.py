@@ -40,7 +40,7 @@ from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
-NO_AUDIT_LOG: Final = "there is no audit log, what is meant for it is recorded nowhere"
+NO_AUDIT_LOG: Final = "audit logging is not enabled on this API server, so nothing will be recorded"
 """The warning for when the API server runs without `--audit-policy-file` and `--audit-log-path`."""
 
 

@@ -97,7 +97,7 @@ class _Asking(Plugin):
                 return None
         except CelError as error:
             if hook.ignores_failures:
-                log.warning("match conditions failed, failing open", webhook=hook.name, error=error)
+                log.warning("webhook match conditions failed; failing open", webhook=hook.name, error=error)
                 return None
             served = attributes.request.served
             raise errors.forbidden(served.group, served.plural, attributes.name, str(error)) from None
@@ -120,10 +120,10 @@ class _Asking(Plugin):
         except CallFailed as error:
             if not hook.ignores_failures:
                 outcome = CallOutcome(error.code, "calling_webhook_error")
-                log.warning("a webhook failed, failing closed", webhook=hook.name, error=error)
+                log.warning("webhook call failed; failing closed", webhook=hook.name, error=error)
                 raise errors.internal(f'failed calling webhook "{hook.name}": {error}') from None
             outcome = CallOutcome(error.code, fails_open=True)
-            log.warning("a webhook failed, failing open", webhook=hook.name, error=error)
+            log.warning("webhook call failed; failing open", webhook=hook.name, error=error)
             attributes.note(f"failed-open.{call}", hook.name)
         except Denied as denied:
             outcome = CallOutcome(denied.refusal.code, "no_error")

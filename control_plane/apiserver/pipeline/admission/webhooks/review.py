@@ -137,16 +137,16 @@ def response_of(answer: JsonObject, uid: str, version: str, *, mutating: bool) -
         if shown != "admission.k8s.io/v1, Kind=AdmissionReview":
             raise BadResponse(f"expected webhook response of admission.k8s.io/v1, Kind=AdmissionReview, got {shown}")
     if not isinstance(response.get("allowed", False), bool):
-        raise BadResponse("response.allowed is no boolean")
+        raise BadResponse("response.allowed is not a boolean")
     result = response.get("status")
     if result is not None and not isinstance(result, dict):
-        raise BadResponse("response.status is no object")
+        raise BadResponse("response.status is not an object")
     warnings = response.get("warnings") or []
     if not isinstance(warnings, list) or not all(isinstance(text, str) for text in warnings):
-        raise BadResponse("response.warnings is no list of strings")
+        raise BadResponse("response.warnings is not a list of strings")
     annotations = response.get("auditAnnotations") or {}
     if not isinstance(annotations, dict) or not all(isinstance(text, str) for text in annotations.values()):
-        raise BadResponse("response.auditAnnotations is no map of strings")
+        raise BadResponse("response.auditAnnotations is not a map of strings")
     allowed = bool(response.get("allowed", False))
     patch, has_patch = _patch(response, version, mutating=mutating)
     return Response(allowed, result or {}, warnings[:MAX_WARNINGS], patch, has_patch, annotations)
@@ -158,7 +158,7 @@ def _patch(response: JsonObject, version: str, *, mutating: bool) -> tuple[list[
     text, kind = response.get("patch"), response.get("patchType")
     if not mutating:
         if version == "v1" and (text or kind):
-            raise BadResponse("webhook response.patch or response.patchType is set, but it only validates")
+            raise BadResponse("a validating webhook may not return response.patch or response.patchType")
         return [], False
     if version == "v1":
         if text and not kind:

@@ -67,7 +67,7 @@ class VersionedObjects:
         obj = attributes.obj
         assert obj is not None
         if not isinstance(patched.get("metadata"), dict):
-            raise errors.bad_request("a patch must leave an object with metadata")
+            raise errors.bad_request("the patched object must have metadata")
         for key in ("apiVersion", "kind"):
             if patched.get(key) != shown.get(key):
                 raise errors.bad_request(f"a patch must not change {key}")

@@ -64,7 +64,9 @@ def parse(text: str) -> tuple[EncryptionRule, ...]:
     if not isinstance(loaded, dict):
         raise ValueError("the encryption provider configuration is empty")
     if repeated:  # The later field would win, and the earlier one's keys would be lost.
-        raise ValueError(f"the encryption provider configuration has a field twice: {', '.join(map(str, repeated))}")
+        raise ValueError(
+            f"the encryption provider configuration has duplicate fields: {', '.join(map(str, repeated))}"
+        )
     kind = (loaded.get("apiVersion"), loaded.get("kind"))
     if kind != ("apiserver.config.k8s.io/v1", "EncryptionConfiguration"):
         raise ValueError(f"got unexpected config type: {kind[0]}, Kind={kind[1]}")

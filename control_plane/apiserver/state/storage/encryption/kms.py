@@ -70,7 +70,7 @@ class Kms:
         self.settings = settings
         self.name = settings.name
         self.prefix = f"k8s:enc:kms:v2:{settings.name}:".encode()
-        self.problem = "no status yet"
+        self.problem = "the KMS plugin has not reported its status yet"
         """The reason why the plugin is unhealthy, or empty if it is healthy."""
         self._channel, self._host = channel, host
         self._seed: _Seed | None = None
@@ -116,7 +116,7 @@ class Kms:
         identity = _identity(body)
         secret = self._known.get(identity)
         if secret is None:
-            why = self._failed.get(identity) or self.problem or "the plug-in was not asked"
+            why = self._failed.get(identity) or self.problem or "the key has not been requested from the KMS plugin"
             raise Unreadable(f"failed to decrypt DEK, error: {why}")
         self._known.move_to_end(identity)
         data = body.encrypted_data
@@ -156,7 +156,7 @@ class Kms:
         try:
             return pb.EncryptedObject.FromString(sealed[len(self.prefix) :])
         except DecodeError:
-            raise Unreadable("the stored data is no EncryptedObject") from None
+            raise Unreadable("the stored data is not a valid EncryptedObject") from None
 
     def _remember(self, identity: bytes, plain: bytes) -> None:
         self._known[identity] = plain
@@ -180,7 +180,7 @@ class Kms:
         except KmsError as error:
             self.problem = str(error)
         if self.problem != before:
-            log.info("KMS plug-in", provider=self.name, healthy=not self.problem, problem=self.problem)
+            log.info("KMS plugin health changed", provider=self.name, healthy=not self.problem, problem=self.problem)
         return UNHEALTHY_S if self.problem else HEALTHY_S
 
     async def _new_seed(self) -> _Seed:
@@ -196,7 +196,7 @@ class Kms:
             encrypted_dek_source_type=SEED_TYPE,
         )
         self._remember(_identity(body), plain)
-        log.info("new seed", provider=self.name, key_id_bytes=len(seed.key_id))
+        log.info("generated a new KMS seed", provider=self.name, key_id_bytes=len(seed.key_id))
         return seed
 
     async def _call(self, method: str, request: bytes) -> bytes:

@@ -211,13 +211,17 @@ class Transformer:
                 return False
         except (OSError, ValueError) as error:
             if str(error) != self._complaint:
-                log.error("the encryption configuration is not taken", file=self._path, error=error)
+                log.error(
+                    "cannot reload the encryption configuration; keeping the previous one",
+                    file=self._path,
+                    error=error,
+                )
             self._complaint = str(error)
             self._count_reload("failure")
             return False
         self._complaint = ""
         self._count_reload("success")
-        log.info("encryption configuration taken", file=self._path, first=not text)
+        log.info("reloaded the encryption configuration", file=self._path, first=not text)
         return True
 
     _complaint = ""
