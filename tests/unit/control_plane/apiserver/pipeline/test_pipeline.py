@@ -28,7 +28,7 @@ async def test_create_cannot_bypass_resource_names_authorization(api) -> None:
     maps = api.client("alice").resource("", "v1", "configmaps")
     await refused(maps.create(simple("ConfigMap", "b")))
     error = await refused(maps.create(simple("ConfigMap", "b"), name="a"), 405)
-    assert "an object is created by the name in it" in error.message
+    assert "a create request must not name the object" in error.message
     # With a field selector one may list what one may name.
     assert (await maps.list(namespace="default", fields="metadata.name=a")).items == []
     request = pb.ListRequest(target=maps.target("a", "default")).SerializeToString()

@@ -157,8 +157,8 @@ GARBAGE = {
     b"HTTP/1.1 500 X\r\n\r\nboom": 'an error on the server ("boom") has prevented the request from succeeding',
     b'HTTP/1.1 418 X\r\n\r\n{"kind": "Status", "message": "I am a teapot"}': "I am a teapot",
     b"HTTP/1.1 302 X\r\nLocation: https://127.0.0.1/\r\n\r\n": "status code 302",
-    HEAD + b"\r\n" + b"x" * 300_000: "the answer is larger than 200000 bytes",
-    HEAD + b"Content-Length: 99999999999\r\n\r\n" + b"x" * 300_000: "the answer is larger than 200000 bytes",
+    HEAD + b"\r\n" + b"x" * 300_000: "the response is larger than 200000 bytes",
+    HEAD + b"Content-Length: 99999999999\r\n\r\n" + b"x" * 300_000: "the response is larger than 200000 bytes",
 }
 
 

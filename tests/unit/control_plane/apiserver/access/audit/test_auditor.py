@@ -19,9 +19,9 @@ def disk():
 
 
 FLAGS = [
-    ({"audit_log_format": "legacy"}, "--audit-log-format legacy is not supported: json is"),
+    ({"audit_log_format": "legacy"}, "--audit-log-format legacy is not supported; use json"),
     ({"audit_log_maxage": -1}, "--audit-log-maxage -1: must be 0 or more"),
-    ({"audit_policy_file": "/nowhere/policy.yaml"}, "the audit policy /nowhere/policy.yaml cannot be read"),
+    ({"audit_policy_file": "/nowhere/policy.yaml"}, "cannot read the audit policy /nowhere/policy.yaml"),
 ]
 
 

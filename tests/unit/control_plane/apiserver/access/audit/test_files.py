@@ -76,7 +76,7 @@ def test_full_disk_drops_events_and_counts_the_error(disk, caplog):
     writer.put(b"lost\n")
     writer.close(10)
     assert (counters.events, counters.errors) == (1, {"log": 1})
-    assert "the audit log cannot be written" in caplog.text
+    assert "cannot write the audit log" in caplog.text
     disk.full = False
     target.write(b"kept\n")
     assert read(disk) == b"kept\n"

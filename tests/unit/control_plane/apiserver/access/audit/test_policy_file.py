@@ -46,7 +46,7 @@ def test_documented_example_policy_is_valid() -> None:
     check = [sys.executable, "-m", "argosy.control_plane.apiserver.audit"]
     assert subprocess.run([*check, str(EXAMPLE)], cwd=ROOT, check=False).returncode == 0
     refused = subprocess.run([*check, str(ROOT / "Makefile")], cwd=ROOT, check=False, capture_output=True, text=True)
-    assert refused.returncode == 1 and refused.stderr.startswith("the audit policy ")
+    assert refused.returncode == 1 and refused.stderr.startswith("invalid audit policy ")
 
 
 @pytest.mark.parametrize(("rule", "said"), BAD, ids=[str(rule) for rule, _ in BAD])
@@ -59,7 +59,7 @@ def test_a_bad_rule_is_named_by_its_field(rule, said):
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("", "it is no object"),
+        ("", "the document must be an object"),
         ("a: [", "yaml"),
         ("a: 1\na: 2", '"a" already set'),
         ("rules: [{level: None}]", "apiVersion and kind must be audit.k8s.io/v1 and Policy, not None and None"),
@@ -77,5 +77,5 @@ def test_invalid_policy_file_is_rejected_with_its_path(tmp_path, text, said):
 
 
 def test_missing_policy_file_is_reported(tmp_path):
-    with pytest.raises(ValueError, match="cannot be read: No such file"):
+    with pytest.raises(ValueError, match=r"cannot read the audit policy .*: No such file"):
         policy_file.load(str(tmp_path / "policy.yaml"))

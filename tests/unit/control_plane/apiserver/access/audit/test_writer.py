@@ -37,7 +37,7 @@ def test_slow_target_drops_events_without_blocking(limits, kept, caplog):
     for _ in range(9):
         writer.put(b"abc\n")
     assert counters.errors == {"buffered": 10 - kept}
-    assert caplog.text.count("events are dropped") == 1
+    assert caplog.text.count("dropping events") == 1
     target.reading.set()
     writer.close(10)
     assert target.written == b"abc\n" * kept

@@ -40,7 +40,7 @@ async def test_grpc_clients_reach_aggregated_apis(api, http, shelf) -> None:
             await api.client().get_raw(path)
         assert caught.value.code == 404
     for path in (f"{PATH}/flavours?watch=1", f"{PATH}/watch/flavours"):
-        with pytest.raises(ApiError, match="a watch is asked for by Watch"):
+        with pytest.raises(ApiError, match="use Watch to watch"):
             await api.client().get_raw(path)
     with pytest.raises(ApiError) as caught:
         await api.client("bob").get_raw(f"{PATH}/flavours")

@@ -180,7 +180,7 @@ async def test_cluster_ip_has_an_ipaddress_object_for_the_life_of_its_service(ap
     assert found["spec"]["parentRef"] == address(name, "s")["spec"]["parentRef"]
     assert found["metadata"]["labels"]["ipaddress.kubernetes.io/managed-by"] == "ipallocator.k8s.io"
     error = await refused(addresses.delete(name), 403)
-    assert "it is a clusterIP of the Service default/s" in error.message
+    assert "it is a cluster IP of the Service default/s" in error.message
     await services.delete("s", namespace="default")
     await refused(addresses.get(name), 404)
 

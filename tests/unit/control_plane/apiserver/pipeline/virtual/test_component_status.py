@@ -49,7 +49,7 @@ async def test_component_status_supports_get_and_selectors_and_is_read_only(api,
         "apiVersion": "v1",
         "metadata": {"name": "scheduler"},
         "conditions": [
-            {"type": "Healthy", "status": "False", "message": "nobody holds the lease kube-system/kube-scheduler"}
+            {"type": "Healthy", "status": "False", "message": "the lease kube-system/kube-scheduler has no holder"}
         ],
     }
     response, status = await http.call("GET", f"{PATH}/nope")

@@ -68,7 +68,7 @@ async def test_object_too_large_for_a_message_is_located_in_the_error(*, small_m
     await world.serve()
     world.put("a")
     world.put("b", 2 * MESSAGE)
-    with pytest.raises(Exception, match=f'the key after "{PREFIX}default/a.*cannot be read'):
+    with pytest.raises(Exception, match=f'cannot read the key after "{PREFIX}default/a'):
         _ = [page async for page in world.store.pages(PREFIX)]
 
 

@@ -33,12 +33,12 @@ async def test_node_may_create_only_the_pvs_that_its_pvcs_request(api) -> None:
         return {**good, "spec": {**good["spec"], **spec}}
 
     for wrong, word in (
-        (volume_for(theirs, local, "n1", "/x"), "for claims whose selected node it is"),
+        (volume_for(theirs, local, "n1", "/x"), "for PVCs that are scheduled to it"),
         (volume_for(theirs, local, "n2", "/x"), "on its own disk"),
         (changed(nodeAffinity=storage.local_affinity("n2")), "on its own disk"),
-        (changed(claimRef={**good["spec"]["claimRef"], "uid": "other"}), "for claims whose selected node it is"),
-        (changed(storageClassName="other"), "that the claim asks for"),
-        ({**good, "metadata": {**good["metadata"], "name": "other"}}, "that the claim asks for"),
+        (changed(claimRef={**good["spec"]["claimRef"], "uid": "other"}), "for PVCs that are scheduled to it"),
+        (changed(storageClassName="other"), "storage class match its PVC"),
+        ({**good, "metadata": {**good["metadata"], "name": "other"}}, "storage class match its PVC"),
         ({**good, "metadata": {**good["metadata"], "annotations": {}}}, "on its own disk"),
         ({**good, "spec": {**changed(hostPath={"path": "/"})["spec"], "local": None}}, "on its own disk"),
     ):

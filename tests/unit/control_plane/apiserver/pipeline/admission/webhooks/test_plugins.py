@@ -228,9 +228,9 @@ INVALID = [
     (lambda heard: {}, "webhook response was absent"),
     (lambda heard: {**answer(heard), "response": {"uid": "other", "allowed": True}}, "expected response.uid="),
     (lambda heard: {**answer(heard), "kind": "Review"}, "got admission.k8s.io/v1, Kind=Review"),
-    (lambda heard: answer(heard, "yes"), "response.allowed is no boolean"),
-    (lambda heard: answer(heard, status=7), "response.status is no object"),
-    (lambda heard: answer(heard, warnings=[7]), "response.warnings is no list of strings"),
+    (lambda heard: answer(heard, "yes"), "response.allowed is not a boolean"),
+    (lambda heard: answer(heard, status=7), "response.status is not an object"),
+    (lambda heard: answer(heard, warnings=[7]), "response.warnings is not a list of strings"),
     (lambda heard: answer(heard, patch="e30="), "received undecodable patch"),
     (
         lambda heard: answer(heard, patchType="JSONPatch"),
