@@ -175,7 +175,7 @@ def test_admission_webhooks_mutate_and_deny(cluster: Cluster, reference: Referen
     ("path", "said"),
     [
         ("/slow", '/slow?timeout=1s": context deadline exceeded'),
-        ("/giant", "the answer is larger than 8388608 bytes"),
+        ("/giant", "the response is larger than 8388608 bytes"),
         ("/garbage", "the answer is not HTTP"),
         ("/label", "tls: failed to verify certificate: x509:"),
     ],

@@ -120,5 +120,5 @@ def test_services_get_an_address_of_each_range(environment: Environment) -> None
     six, four = made["spec"]["clusterIPs"]
     assert six.startswith("fd00:10:96::") and four.startswith("10.0.0.")
     assert environment.stop("kube-apiserver") == 0
-    with pytest.raises(AssertionError, match="one for each IP family is wanted"):
+    with pytest.raises(AssertionError, match="at most one per IP family is allowed"):
         environment.start_api(service_cluster_ip_range="10.0.0.0/24,10.1.0.0/24")
