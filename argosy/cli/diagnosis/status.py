@@ -195,6 +195,14 @@ def _print_planes(planes: Sequence[dict[str, Any]], endpoint: str) -> None:
     print()
 
 
+def _health(process: dict[str, Any]) -> str:
+    """Return the HEALTH cell of a process. The supervisor reports a failed probe as `not well`."""
+    if process["healthy"]:
+        return "ok"
+    problem: str = process.get("problem") or "not well"
+    return "unhealthy" if problem == "not well" else problem
+
+
 def _print(report: dict[str, Any]) -> None:
     lines = [("PROCESS", "PID", "STATE", "HEALTH", "RESTARTS", "MEMORY", "CPU", "UP")]
     for item in report["processes"]:
@@ -204,7 +212,7 @@ def _print(report: dict[str, Any]) -> None:
                 item["name"],
                 str(item["pid"] or "-"),
                 item["state"],
-                "ok" if item["healthy"] else item.get("problem") or "unhealthy",
+                _health(item),
                 str(item["restarts"]),
                 f"{item['pss_bytes'] / (1 << 20):.1f} MiB",
                 f"{percent:.1f} %",

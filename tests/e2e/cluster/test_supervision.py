@@ -157,7 +157,7 @@ def test_status_reports_hung_and_crashed_processes(small: Cluster) -> None:
         hanging = next(item for item in found["processes"] if item["name"] == "apiserver-1")
         assert hanging["pid"] == server and not hanging["healthy"]
         assert found["nodes"][0]["state"] == "Unknown"
-        assert re.search(r"^apiserver-1 .* not well ", table, re.MULTILINE)
+        assert re.search(r"^apiserver-1 .* unhealthy ", table, re.MULTILINE)
     finally:
         os.kill(server, signal.SIGCONT)
     small.eventually(lambda: line(small, "apiserver-1")["healthy"])

@@ -64,7 +64,7 @@ def test_inputs_are_not_interpreted_by_a_shell(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("inputs", "code", "said"),
     [
-        ({"kubectl_version": "v1.30.0", "verbosity": "2"}, 1, "helm/kind-action:%0Akubectl_version: the runner's"),
+        ({"kubectl_version": "v1.30.0", "verbosity": "2"}, 1, "does not support:%0Akubectl_version: the runner's"),
         ({"ignore_failed_clean": "yes"}, 1, "::error::ignore_failed_clean: expected true or false, got 'yes'"),
         ({"version": "--pre x"}, 1, "::error::version: expected a tag, branch or commit of Argosy"),
         ({"version": "v1"}, 1, "::error::version: cannot be set when the action is used by its path"),

@@ -103,7 +103,7 @@ faults: [{kind: delay, targets: [front], for_s: 10, settings: {delay_ms: 5}}]
         ("nodes: [{name: a}, {name: a}]", "duplicate node name 'a'"),
         ("nodes: [{name: etcd-1}]", "reserved for another cluster component"),
         ("nodeGroups: [{name: a, min: 3, max: 1}]", r"nodeGroups\[0\]: min must not exceed max"),
-        ("stores: 2", "2: 1 or 3 or 5 is wanted"),
+        ("stores: 2", "2: must be 1 or 3 or 5"),
         ("port: many", "expected a number"),
         ("ports: [x]", "PORT:NODE_PORT"),
     ],

@@ -198,10 +198,10 @@ def test_other_kubernetes_version_warns_once() -> None:
     [
         ("nodez: []", "kind.yaml line 3, nodez: unknown field; did you mean nodes?"),
         ("nodes: [{roll: worker}]", r"nodes\[0\].roll: unknown field; did you mean role\?"),
-        ("nodes: [{role: master}]", r"nodes\[0\].role: 'master': control-plane or worker is wanted"),
+        ("nodes: [{role: master}]", r"nodes\[0\].role: 'master': must be control-plane or worker"),
         ("nodes: [{role: worker}]", "at least one node must have the role control-plane"),
         ("nodes: [{labels: {ready: [a]}}]", "expected a string, got a list"),
-        ("nodes: [{extraPortMappings: [{containerPort: 99999, hostPort: 1}]}]", "99999: -1 to 65535 is wanted"),
+        ("nodes: [{extraPortMappings: [{containerPort: 99999, hostPort: 1}]}]", "99999: must be -1 to 65535"),
         ("nodes: [{extraPortMappings: [{containerPort: 80}]}]", "hostPort is missing"),
         ("nodes: [{extraPortMappings: [{containerPort: 80, hostPort: 0}]}]", "random ports are not supported"),
         ("nodes: [{extraMounts: [{hostPath: /x}]}]", r"extraMounts\[0\]: containerPath is missing"),
@@ -239,7 +239,7 @@ def test_all_errors_are_reported_together() -> None:
 
 def test_unsupported_settings_can_be_skipped() -> None:
     wanted = read("networking: {kubeProxyMode: ipvs}\nfeatureGates: {GangScheduling: true}", skip=True)
-    assert [note.rpartition("; ")[2] for note in wanted.notes] == ["left out"] * 2
+    assert [note.rpartition("; ")[2] for note in wanted.notes] == ["ignored"] * 2
     with pytest.raises(Mistake, match="unknown field"):
         read("nodez: []", skip=True)
 

@@ -80,7 +80,7 @@ def test_a_rewrite_of_whole_names_is_a_path() -> None:
     ("text", "complaint"),
     [
         ("mirrors: {a: {endpoints: []}}", "did you mean endpoint?"),
-        ("mirrors: {a: {endpoint: ['ftp://x']}}", "'ftp://x': a URL such as"),
+        ("mirrors: {a: {endpoint: ['ftp://x']}}", "'ftp://x': expected a URL such as"),
         ("mirrors: {a/b: {endpoint: ['http://x']}}", "expected a registry name"),
         (
             'mirrors: {a: {endpoint: [x.y], rewrite: {"^rancher/(.*)": "x/$1"}}}',

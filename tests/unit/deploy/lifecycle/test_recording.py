@@ -33,9 +33,9 @@ def begin(layout: Layout, *nodes: str) -> None:
 
 @pytest.mark.usefixtures("config")
 def test_a_cluster_that_does_not_run_is_not_recorded(layout: Layout) -> None:
-    with pytest.raises(RecordingError, match=f"no API server .* `argosy start --name {layout.name}` starts it"):
+    with pytest.raises(RecordingError, match=f"no API server .* `argosy start --name {layout.name}` to start it"):
         recording.start(layout)
-    with pytest.raises(RecordingError, match=f"has no recording; `argosy record start --name {layout.name}`"):
+    with pytest.raises(RecordingError, match=f"has no recording; run `argosy record start --name {layout.name}`"):
         recording.save(layout, f"{layout.state}/file")
     assert not recording.stop(layout) and not os.path.exists(f"{layout.state}/file")
 

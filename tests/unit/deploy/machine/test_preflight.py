@@ -19,7 +19,7 @@ def test_a_full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     free.f_bavail = 100 << 8
     assert (
         str(disk.space("/usr/nowhere/at/all"))
-        == "/usr has 100 MiB free, and a cluster needs 256: free some space there"
+        == "/usr has 100 MiB free, and a cluster needs 256 MiB: free some space there"
     )
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     with pytest.raises(preflight.NotReady, match="has 100 MiB free"):

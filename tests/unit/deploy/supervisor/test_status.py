@@ -48,7 +48,7 @@ def test_status_says_why_a_process_does_not_stay_up(tmp_path: Path, capsys: pyte
     )
     status._print(asyncio.run(report(supervisor)))
     printed = capsys.readouterr().out
-    assert "etcd-2 ended with code 5: etcd: refusing to start error=x" in printed
+    assert "etcd-2 exited with code 5: etcd: refusing to start error=x" in printed
     assert "etcd-1 ended" not in printed
 
 

@@ -116,22 +116,22 @@ def test_external_etcd_flags(up: Up) -> None:
     ("flags", "complaint"),
     [
         ("--stores 2", "--stores 2: the number of etcd members must be 1, 3 or 5"),
-        ("--apiservers 0", "--apiservers 0: between 1 and 5"),
-        ("--nodes -1", "--nodes -1: between 0 and "),
-        ("--hollow-nodes -1", "--hollow-nodes -1: between 0 and "),
+        ("--apiservers 0", "--apiservers 0: must be between 1 and 5"),
+        ("--nodes -1", "--nodes -1: must be between 0 and "),
+        ("--hollow-nodes -1", "--hollow-nodes -1: must be between 0 and "),
         ("--cni calico", "--cni calico: must be auto, vxlan or none; to use another plugin, pass none"),
-        ("--segments 0", "--segments 0: between 1 and 9"),
+        ("--segments 0", "--segments 0: must be between 1 and 9"),
         ("--proxy-mode ipvs", "--proxy-mode ipvs: must be iptables, nftables, or none"),
-        ("--ingress-port 65536", "--ingress-port 65536: between 1 and 65535"),
-        ("--port 99999", "--port 99999: between 1 and 65535"),
-        ("--registry a", "--registry a: HOST=URL"),
+        ("--ingress-port 65536", "--ingress-port 65536: must be between 1 and 65535"),
+        ("--port 99999", "--port 99999: must be between 1 and 65535"),
+        ("--registry a", "--registry a: expected HOST=URL"),
         ("--node-cpus -1", "--node-cpus -1: must be at least 0.1"),
         ("--node-cpus 0.0001", "--node-cpus 0.0001: must be at least 0.1"),
         ("--node-memory 1", "--node-memory 1: must be at least 128Mi"),
         ("--node-disk 1", "--node-disk 1: "),
         ("--store-disk 1", "--store-disk 1: "),
-        ("--node-group big", "--node-group big: NAME=MIN:MAX"),
-        ("--flag x", "--flag x: PROCESS:--flag=value"),
+        ("--node-group big", "--node-group big: expected NAME=MIN:MAX"),
+        ("--flag x", "--flag x: expected PROCESS:--flag=value"),
         ("--audit-policy /nowhere/policy.yaml", "/nowhere/policy.yaml"),
     ],
 )
@@ -168,16 +168,16 @@ def test_existing_cluster_starts_with_its_saved_config(up: Up, existing: Callabl
         ),
         ("--hollow-nodes 0", "already exists with --hollow-nodes 2, not 0"),
         ("--etcd-servers http://10.0.0.1:2379", "already exists with --etcd-servers .built-in., not http"),
-        ("--cni none", "another --cni or none"),
-        ("--segments 2", "another --segments or none"),
-        ("--proxy-mode nftables", "another --proxy-mode or none"),
-        ("--uplink", "another --uplink or none"),
-        ("--ingress-port 65536", "--ingress-port 65536: between 1 and 65535"),
+        ("--cni none", "a different --cni setting"),
+        ("--segments 2", "a different --segments setting"),
+        ("--proxy-mode nftables", "a different --proxy-mode setting"),
+        ("--uplink", "a different --uplink setting"),
+        ("--ingress-port 65536", "--ingress-port 65536: must be between 1 and 65535"),
         ("--flag autoscaler:--keda-scaling", "run `argosy addons add keda --name unit` to add it"),
-        ("--flag apiserver:--log-level=info", "another --flag or none"),
-        ("--flag etcd:--log-level=info", "another --flag or none"),
-        ("--node-cpus 3", "another --node-cpus or none"),
-        ("--node-memory 2Gi", "another --node-memory or none"),
+        ("--flag apiserver:--log-level=info", "a different --flag setting"),
+        ("--flag etcd:--log-level=info", "a different --flag setting"),
+        ("--node-cpus 3", "a different --node-cpus setting"),
+        ("--node-memory 2Gi", "a different --node-memory setting"),
         ("--node-disk 2Gi", "already exists with a different --node-disk"),
         ("--store-disk 2Gi", "already exists with a different --store-disk"),
         ("--node-group big=0:2", "already exists with different node groups"),
@@ -252,8 +252,8 @@ def test_config_file_updates_only_mutable_settings(
     for before, after, complaint in (
         ("cpus: 1", "cpus: 2", "node front already exists with different cpus"),
         ("1Gi", "2Gi", "node front already exists with different memory"),
-        ("a=b", "a=c", "node front already exists with different taints; `kubectl taint`"),
-        ("front,", "back,", "has no node 'back': `argosy node add back --name unit` makes it"),
+        ("a=b", "a=c", "node front already exists with different taints; use `kubectl taint`"),
+        ("front,", "back,", "has no node 'back': run `argosy node add back --name unit` to create it"),
         ("count: 2", "count: 3", "already exists with --nodes 3, not 4; run `argosy node add"),
         ("stores: 1", "podSubnet: 10.9.0.0/16", "cluster cidr cannot change"),
     ):
@@ -267,7 +267,7 @@ def test_config_file_updates_only_mutable_settings(
         ("podSubnet: 10.96.0.0/12", "podSubnet 10.96.0.0/12 overlaps serviceSubnet"),
         ("podSubnet: 10.1.0.0/24", "podSubnet 10.1.0.0/24: too small for 3 nodes"),
         ("serviceSubnet: 10.1.0.0/30", "between /12 and /28"),
-        ("flags: {etcd-2: [--log-level=debug]}", "there is no etcd-2; there are 1"),
+        ("flags: {etcd-2: [--log-level=debug]}", "there is no etcd-2; the cluster has 1 of"),
         ("flags: {apiserver: [--nonsense=1]}", "unrecognized arguments"),
         ("manifests: [/nope]", "--manifests /nope: no such file"),
     ],
@@ -319,7 +319,7 @@ def test_a_local_registry(up: Up, existing: Callable[[ClusterConfig], None], mon
     with socket.create_server(("127.0.0.1", second)), pytest.raises(cluster.ConfigError, match=taken):
         up(f"--local-registry-port {second}")
     monkeypatch.setattr(shutil, "which", lambda *_, **__: None)
-    with pytest.raises(AddonError, match="docker-registry is not installed; `argosy setup` installs it"):
+    with pytest.raises(AddonError, match="docker-registry is not installed; run `argosy setup` to install it"):
         up("--local-registry")
 
 
@@ -376,9 +376,9 @@ def test_cidrs_follow_the_ip_family_and_reapply_cleanly(
     [
         (
             "ipFamily: dual, podSubnet: 10.1.0.0/16",
-            "the IP family is dual, which takes an IPv4 range and an IPv6 range",
+            "the IP family is dual, which requires an IPv4 CIDR and an IPv6 CIDR",
         ),
-        ("ipFamily: ipv4, serviceSubnet: 'fd00::/112'", "the IP family is ipv4, which takes an IPv4 range$"),
+        ("ipFamily: ipv4, serviceSubnet: 'fd00::/112'", "the IP family is ipv4, which requires an IPv4 CIDR$"),
         ("podSubnet: 'fd01::/48', serviceSubnet: 10.2.0.0/16", "serviceSubnet 10.2.0.0/16: the IP family is ipv6"),
         ("podSubnet: '10.1.0.0/16,10.2.0.0/16'", "one CIDR per IP family"),
         ("podSubnet: '10.1.0.0/16,'", "a CIDR such as"),
@@ -395,7 +395,7 @@ def test_invalid_cidrs_are_rejected(up: Up, tmp_path: Path, text: str, said: str
 
 def test_ip_family_must_be_valid_and_supported_by_the_kernel(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:
     assert up("--ip-family IPv6 --hollow-nodes 3000").cluster_cidr == "fd00:10:240::/48"
-    with pytest.raises(ValueError, match="--ip-family both: ipv4, ipv6 or dual"):
+    with pytest.raises(ValueError, match="--ip-family both: must be ipv4, ipv6 or dual"):
         up("--ip-family both")
     monkeypatch.setattr(machine_network, "has_ipv6", lambda: False)
     with pytest.raises(preflight.NotReady, match="this kernel has no IPv6"):

@@ -115,4 +115,4 @@ def test_watch_warns_about_and_skips_compacted_revisions(capsys: Captured, writt
 
 def test_members(capsys: Captured) -> None:
     members()
-    assert words(capsys)[1:] == [["etcd-1", "no", "answer", *"----"], ["etcd-2", "leader", "1", "4", "4", "5"]]
+    assert words(capsys)[1:] == [["etcd-1", "no", "response", *"----"], ["etcd-2", "leader", "1", "4", "4", "5"]]

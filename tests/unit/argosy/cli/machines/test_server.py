@@ -14,7 +14,7 @@ THERE = ClusterConfig("unit", stores=1, port=6443, address="192.0.2.10")
     ("asked", "said"),
     [
         ({"advertise_address": "192.0.2.11"}, "--advertise-address 192.0.2.10, not 192.0.2.11"),
-        ({"etcd_servers": "http://192.0.2.9:2379"}, "--etcd-servers of its own, not http://192.0.2.9:2379"),
+        ({"etcd_servers": "http://192.0.2.9:2379"}, "--etcd-servers .built-in., not http://192.0.2.9:2379"),
         ({"stores": 3}, "--stores 1, not 3"),
         ({"port": 7443}, "--port 6443, not 7443"),
     ],

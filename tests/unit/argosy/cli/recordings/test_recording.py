@@ -121,7 +121,7 @@ def test_changes_and_diff_show_the_author(show: Show) -> None:
         "TIME REVISION OBJECT CHANGE BY MESSAGE",
         "4.000s 4 pods/default/web updated status system:node:node-1",
         "11.000s 11 pods/default/web updated status system:node:node-1",
-        "13.000s secrets/default refused list operator forbidden",
+        "13.000s secrets/default rejected list operator forbidden",
         "20.000s 20 pods/default/web deleted joe",
     ]
     shown = show("diff --from 10s --to 12s")
@@ -152,14 +152,14 @@ def test_recording_gaps_are_reported(show: Show) -> None:
     ("words", "said"),
     [
         ("describe pods", "describe: unknown query; expected one of get, events, logs, why, changes, diff"),
-        ("get podz", "no resource type 'podz'; is pods meant?"),
+        ("get podz", "no resource type 'podz'; did you mean pods?"),
         ("get pod web", "not found at 30.000s; it exists from 2.000s to 20.000s: choose a time with --at"),
         ("get pods --at 1m", "--at 1m: the recording is only 30.000s long"),
-        ("get pods --at noon", "--at noon: a duration such as"),
+        ("get pods --at noon", "--at noon: expected a duration such as"),
         ("get pods -o jsonpath={}", "must be one of wide, yaml, json, name"),
         ("diff --at 3s", "--at can only be used with get, events, logs, why, not with diff"),
         ("diff --from 5s --to 3s", "--from 5s is later than --to 3s"),
-        ("logs web -c other", "the pod has no container 'other', but c"),
+        ("logs web -c other", "the pod has no container 'other'; choose from c"),
         ("get pod/web other", "either as `pods NAME NAME` or as"),
     ],
 )

@@ -34,7 +34,7 @@ REFUSED = {
     "profile: []": "profile: unknown field; did you mean profiles?",
     "profiles: [{}, {schedulerName: b}]": "profiles[0]: schedulerName is missing",
     "profiles: [{schedulerName: b}, {schedulerName: b}]": "profiles[1]: duplicate entry b",
-    "percentageOfNodesToScore: 101": "percentageOfNodesToScore: 101: 0 to 100 is wanted",
+    "percentageOfNodesToScore: 101": "percentageOfNodesToScore: 101: must be 0 to 100",
     "podMaxBackoffSeconds: 1\npodInitialBackoffSeconds: 2": "podMaxBackoffSeconds: 1 is less than",
     "leaderElection: {renewDeadline: 20s}": "leaderElection: a lease needs",
     "leaderElection: {resourceLock: endpoints}": "leaderElection.resourceLock: 'endpoints'",
@@ -48,7 +48,7 @@ REFUSED = {
     plugins("preFilter: {disabled: [{name: NodePorts}]}"): "NodePorts: enabled at filter but disabled at preFilter",
     strategy("type: mostallocated"): "did you mean MostAllocated?",
     strategy(RATIO): "requestedToCapacityRatio: the type RequestedToCapacityRatio needs a shape",
-    strategy(RATIO + ", requestedToCapacityRatio: {shape: [{score: 11}]}"): "shape[0].score: 11: 0 to 10",
+    strategy(RATIO + ", requestedToCapacityRatio: {shape: [{score: 11}]}"): "shape[0].score: 11: must be 0 to 10",
     strategy(
         RATIO + ", requestedToCapacityRatio: {shape: [{score: 1}, {score: 2}]}"
     ): "shape: utilization must increase",
@@ -94,7 +94,7 @@ def test_config_error_names_the_file_line_and_field(text: str) -> None:
         ("", "has 0 documents"),
         ("- a", "expected a mapping with the fields"),
         ("kind: ConfigMap\ndata: {}", "line 1, kind: expected KubeSchedulerConfiguration, not 'ConfigMap'"),
-        (HEAD.replace("/v1", "/v1beta3"), "kubescheduler.config.k8s.io/v1 is wanted"),
+        (HEAD.replace("/v1", "/v1beta3"), "must be kubescheduler.config.k8s.io/v1;"),
     ],
 )
 def test_files_that_are_not_a_scheduler_configuration_are_rejected(text: str, said: str) -> None:

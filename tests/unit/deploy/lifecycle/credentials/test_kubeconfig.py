@@ -153,7 +153,7 @@ def test_malformed_kubeconfig_is_left_alone(tmp_path: Path) -> None:
         kubeconfig.merge(str(file), entry("argosy"))
     assert file.read_text() == "clusters: [\n"
     file.write_text("just text\n")
-    with pytest.raises(kubeconfig.KubeconfigError, match="no kubeconfig"):
+    with pytest.raises(kubeconfig.KubeconfigError, match="not a kubeconfig"):
         kubeconfig.merge(str(file), entry("argosy"))
 
 

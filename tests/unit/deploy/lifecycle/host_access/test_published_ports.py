@@ -32,7 +32,10 @@ def test_ingress_gets_a_free_port(machine: Machine, monkeypatch: pytest.MonkeyPa
     [
         (("{busy}:30080",), "-p {busy}:30080: cannot listen on 127.0.0.1:{busy}: it is in use; choose another"),
         (("192.0.2.77:{free}:80",), "-p 192.0.2.77:{free}:80: this machine does not have the address 192.0.2.77"),
-        (("{free}:80", "0.0.0.0:{free}:81"), "-p 0.0.0.0:{free}:81: -p {free}:80 has port {free} of this machine"),
+        (
+            ("{free}:80", "0.0.0.0:{free}:81"),
+            "-p 0.0.0.0:{free}:81: port {free} of this machine is already used by -p {free}:80",
+        ),
         (("{free}:80@node-9",), "-p {free}:80@node-9: there is no node 'node-9'; there are: node-1"),
     ],
 )

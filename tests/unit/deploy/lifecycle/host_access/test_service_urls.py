@@ -112,9 +112,9 @@ def test_a_controller_made_for_kind_answers_at_published_ports() -> None:
 
 
 def test_ingresses_that_are_not_served_say_so() -> None:
-    with pytest.raises(NoUrlError, match="is not served; `kubectl describe ingress -n default web`"):
+    with pytest.raises(NoUrlError, match="is not served; run `kubectl describe ingress -n default web`"):
         shown(ingress("web.test", address=""))
-    with pytest.raises(NoUrlError, match="is not served; `argosy addons add ingress --name demo` brings"):
+    with pytest.raises(NoUrlError, match="is not served; run `argosy addons add ingress --name demo` to enable"):
         shown(ingress("web.test", address=""), Ways(ClusterConfig("demo"), lan=True))
     with pytest.raises(NoUrlError, match="no backend Service of Ingress default/web has ready pods"):
         list(of_ingress(ingress("web.test"), [], WAYS, https=False))

@@ -34,13 +34,13 @@ def alarms(kind: str, *members: int) -> list[str]:
 @pytest.mark.parametrize(
     ("found", "members", "text"),
     [
-        (answers(*alarms("NOSPACE", 1, 2, 3), held=4), NAMES, "holds 4.0 MiB, and 3.0 is the most"),
+        (answers(*alarms("NOSPACE", 1, 2, 3), held=4), NAMES, "holds 4.0 MiB, and its quota is 3.0 MiB"),
         (answers(*alarms("NOSPACE", 2)), ("etcd-2",), "no space on the disk of etcd-2"),
         (answers(*alarms("CORRUPT", 3)), ("etcd-3",), "etcd-3 has the alarm CORRUPT"),
         (answers(*alarms("NOSPACE", 0xABC)), ("member abc",), "no space on the disk of member abc"),
         (answers(leaders=(0, -1, -1)), ("etcd-1",), "1 of its 3 members respond, and they have no quorum"),
-        (answers(leaders=(1, -1, -1)), (), "of its 3 members 1 answer"),
-        (answers(leaders=(-1, -1, -1)), (), "of its 3 members 0 answer"),
+        (answers(leaders=(1, -1, -1)), (), "1 of its 3 members respond"),
+        (answers(leaders=(-1, -1, -1)), (), "0 of its 3 members respond"),
         (answers(leaders=(1, 1, 0)), ("etcd-3",), "etcd-3 cannot reach the other etcd members"),
     ],
 )
