@@ -30,7 +30,7 @@ def test_limits_grow_and_never_shrink(wait_s: float, step_s: float, attempt_s: f
 def test_every_starting_command_reads_the_flag(command: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     result = CliRunner().invoke(app_of(command.split()[:1]), [*command.split(), "--wait", "soon"])
-    assert "--wait soon: a duration such as" in str(result.exception)
+    assert "--wait soon: expected a duration such as" in str(result.exception)
 
 
 def test_a_slow_boot_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
