@@ -346,7 +346,7 @@ def test_up_rejects_invalid_flags(
 def test_up_names_the_process_that_failed_to_start(one: Cluster) -> None:
     """All others are well without it; the cluster is not up, and says why."""
     said = one.argosy("up", *NODELESS, "--flag", "metrics:--ca=/nowhere/ca.crt", check=False)
-    assert "metrics-1 does not run (code 1)" in said
+    assert "metrics-1 is not running (code 1)" in said
     assert "/nowhere/ca.crt" in said
 
 
