@@ -230,7 +230,7 @@ class Client(BuiltinResources):
                         raise failure from None
                     await asyncio.sleep(later_s)
                     continue
-                # Leave a server that hangs too, but do not retry: it may still process the request.
+                # # Switch away from a server that hangs too, but do not retry: it may still process the request.
                 self._move_on(index)
                 tried += 1
                 if not read or self._closed or error.code is not Code.UNAVAILABLE:

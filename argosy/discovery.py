@@ -143,7 +143,7 @@ def _is_called(kind: Kind, name: str) -> bool:
 
 
 async def find(client: Handles, name: str) -> Resource:
-    """Return the handle for the resource that `lookup` finds."""
+    """Return the handle for any served resource, given one of its names. Raises ApiError 404 if there is none."""
     found = await lookup(client, name)
     return _handle(client, found.group, found.version, found.plural)
 

@@ -33,7 +33,9 @@ T = TypeVar("T")
 
 QUEUE_EVENTS: Final = 10_000
 GIVE_WAY_S: Final = 20.0
-"""The longest that an Event is delayed for other writes. None is delayed once the queue is half full."""
+"""The longest time for which an Event waits for the client's other writes. No Event waits once the queue is half
+full.
+"""
 AT_ONCE: Final = 16
 """The number of non-urgent Events written concurrently. It is low because other clients may be busy too."""
 CACHE_ENTRIES: Final = 4096

@@ -1,5 +1,5 @@
 """Records what happens in a cluster to a file (docs/guides/testing/recordings.md).
-
-While recording is on, each contributing process writes a `part` into one directory (`folder`). A `follower` merges
-the parts into the lines of a `file`, and a `history` returns the cluster's state at any moment.
+While recording is on, each contributing process writes its own stream of lines, called a part, into a shared
+directory. The parts are then merged into one recording file, from which `History` returns the cluster's state at any
+moment.
 """

@@ -9,7 +9,9 @@ from argosy.recording.file_format import Line
 
 
 def lines(output: Line) -> Iterator[Line]:
-    """Yield a `log` line for each entry in `output["text"]`, which holds whole lines. Other fields are copied."""
+    """Yield a recording's `log` line for each CRI log entry in `output["text"]`, copying the other fields of
+    `output`. The text must consist of whole lines.
+    """
     begun: dict[str, str] = {}
     """The partial line of each stream. A runtime splits long lines and marks all but the last piece with P."""
     line = output

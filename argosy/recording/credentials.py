@@ -47,7 +47,7 @@ _COMMAND: Final = re.compile(
 _CONTENT: Final = re.compile(
     r"""(--from-literal[= ]'?[\w.-]{1,253}+=|--docker-password[= ]|(?<!\w)(?:-p|--patch)[= '"]).*"""
 )
-"""What kubectl is given for a Secret. It extends to the end of the line, because its quoting is unknown."""
+"""Matches the Secret data in a kubectl command. It extends to the end of the line, because the quoting is unknown."""
 _WORDS: Final = (b"token", b"passw", b"passphrase", b"key", b"secret", b"bearer", b"authorization", b"eyj", b"@")
 _PREFIXES: Final = (b"ghp_", b"gho_", b"ghs_", b"ghu_", b"ghr_", b"github_pat_", b"glpat-")
 _SHAPES: Final = bytes(ord("a") if bytes([code]).isalnum() or code in b"+/" else code for code in range(256))

@@ -96,7 +96,9 @@ def cut(lines: Iterable[Line], since_s: float) -> Iterator[Line]:
 
 
 def note_standing(standing: dict[tuple[str, str], Line], line: Line) -> None:
-    """Update `standing`, the objects, processes and faults that a recording starting after this line begins with."""
+    """Apply a line to `standing`, which holds the latest line of each existing object, process and active fault. A
+    recording that starts after this line begins with those lines.
+    """
     match line["type"]:
         case "object" | "change" if "object" in line:
             kept = {name: line[name] for name in ("t", "key", "rev", "object")}

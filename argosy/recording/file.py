@@ -1,4 +1,6 @@
-"""Reads and writes recording files: JSON lines, optionally gzipped. A cut file is read to its last whole line."""
+"""Reads and writes recording files: JSON lines, optionally gzipped. A truncated file is read up to its last complete
+line.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""The directory of a recording in progress: a settings file that says whether it is on, and its parts' segments."""
+"""The directory of a recording in progress. It holds a settings file that says whether recording is on, and the
+numbered segment files that each process writes.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +19,11 @@ SETTINGS: Final = "recording.json"
 DEFAULT_LIMIT_BYTES: Final = 256 << 20
 LEAST_LIMIT_BYTES: Final = 1 << 20
 MACHINE: Final = "machine"
-"""The part that holds processes, faults and the nodes' resource usage."""
+"""The name of the recording's part that holds processes, faults and the nodes' resource usage."""
 LOGS: Final = "logs"
-"""The part that holds container logs. Parts other than these two belong to API servers."""
+"""The name of the recording's part that holds container logs. All parts but this and `MACHINE` are written by API
+servers.
+"""
 _SHARES: Final = {MACHINE: 0.05, LOGS: 0.2}
 """Each part's share of the size limit. Separate shares keep a flood of logs from evicting objects."""
 _SEGMENT: Final = re.compile(r"(.+)\.(\d+)\.jsonl")
@@ -34,7 +38,8 @@ class Settings:
     api_servers: int = 1
     ended_s: float | None = None
     missing_s: float | None = None
-    """When an API server last wrote, if none responded at the end of the recording."""
+    """The time of the last write by any API server. It is set only if no API server responded when recording ended.
+    """
     version: int = VERSION
 
     def share_bytes(self, part: str) -> int:

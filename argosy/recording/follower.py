@@ -19,7 +19,9 @@ from argosy.recording.revisions import Revisions
 from argosy.recording.segments import Segments
 
 SETTLE_S: Final = FLUSH_S + 0.2
-"""How long a followed line is held back for other parts' lines of the same time, above all for its author."""
+"""How long a new line is held back so that related lines from other processes, such as the author of a change, can
+arrive.
+"""
 _TIME: Final = itemgetter("t")
 _WHAT: Final = {folder.LOGS: "logs", folder.MACHINE: "processes"}
 

@@ -22,7 +22,9 @@ _TIME: Final = itemgetter("t")
 
 
 def resolved(lines: Iterable[Line], objects: dict[str, JsonObject] | None = None) -> Iterator[Line]:
-    """Yield the lines, adding the whole `object` to each `patch`. `objects` carries the state between calls."""
+    """Yield the lines, adding the full `object` to each line that has only a `patch`. `objects` holds the latest
+    version of each object between calls.
+    """
     objects = {} if objects is None else objects
     for line in lines:
         if "patch" in line:

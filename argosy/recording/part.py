@@ -30,12 +30,14 @@ State = Callable[[], Iterable[bytes]]
 
 
 class Part:
-    """The writer of the part at `DIRECTORY/NAME`. By default it uses the real clock and disk, without faults."""
+    """Writes one process's lines of a recording to segment files named after `DIRECTORY/NAME`. By default it uses the
+    real clock and disk, so injected faults do not affect it.
+    """
 
     def __init__(
         self, path: str, clock: Clock | None = None, disk: Disk | None = None, flush_s: float = FLUSH_S
     ) -> None:
-        """With a `flush_s` of 0 every line is written at once, and no timer is set."""
+        """Create the writer. With a `flush_s` of 0, every line is written at once and no timer is set."""
         self.folder, self.name = os.path.split(path)
         self.clock: Clock = clock or RealClock()
         self.state: State = tuple

@@ -20,12 +20,14 @@ from argosy.recording.credentials import LEFT_OUT as LEFT_OUT
 from argosy.recording.text_redaction import LineRedactor, redact_text, without_key_end
 
 SHORTEST_VALUE: Final = 6
-"""Shorter values are not searched for, because they occur in other text by chance."""
+"""The minimum length of a value that is treated as secret. Shorter values occur in other text by chance."""
 _DATA: Final = ("data", "stringData")
 _COPY: Final = re.compile(r"applied|original", re.IGNORECASE)
 """Matches the names of annotations in which tools keep a copy of what they sent, sometimes compressed."""
 _MAX_COMPARED_CHARS: Final = 1 << 24
-"""Searching annotations for values costs their product. Beyond this, all annotations are left out instead."""
+"""The limit on the number of values times the size of the annotations to search. Above it, all annotations are
+redacted instead.
+"""
 _MAX_JSON_LEVELS: Final = 3
 """The deepest nesting of JSON within strings that is parsed."""
 _MAX_STREAMS: Final = 4096
@@ -73,7 +75,7 @@ def is_suspect(encoded: bytes) -> bool:
 
 
 def scrub(value: Any, level: int = 0) -> Any:
-    """Return JSON without credentials. `level` counts the strings that this JSON was parsed from."""
+    """Return a JSON value with its credentials redacted. `level` is how deeply the value was nested in JSON strings."""
     if isinstance(value, str):
         return _scrub_text(value, level)
     if isinstance(value, list):

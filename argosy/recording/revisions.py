@@ -33,9 +33,9 @@ class _Run:
 
 
 class Revisions:
-    """The merger. `add` takes each part's lines in order, and `take` returns `object`, `change` and `gap` lines.
-
-    The returned lines still have etcd keys, and their objects are whole and not decoded.
+    """Merges the lines that several API servers recorded into one history, ordered by etcd revision.
+    `add` takes each server's lines in order, and `take` returns `object`, `change` and `gap` lines. The returned
+    lines still have etcd keys, and their objects are complete and not decoded.
     """
 
     def __init__(self) -> None:

@@ -25,7 +25,9 @@ class _Place:
 
 
 class Segments:
-    """A reader of all parts. It leaves each `object` a `msgspec.Raw`, because most are duplicates or never used."""
+    """Reads new lines from all segment files in a recording's directory. Each `object` stays an undecoded
+    `msgspec.Raw`, because most are duplicates or never used.
+    """
 
     def __init__(self, path: str, begun_s: float) -> None:
         self._folder = path

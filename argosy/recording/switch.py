@@ -1,8 +1,7 @@
 """Notifies processes of changes to a recording, through Unix sockets in its owner-only directory.
-
-A command that starts, stops or saves a recording calls every socket, and each process replies once it has flushed
-everything. A call may carry a line for the process to add. Nothing polls, so this costs nothing while recording is
-off.
+A command that starts, stops or saves a recording connects to every socket, and each process replies once it has
+flushed everything. A notification may carry a line for the process to record. Nothing polls, so this costs nothing
+while recording is off.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ _DONE: Final = b"done"
 log = logs.get("recording.switch")
 
 Look = Callable[[bytes], Awaitable[bool]]
-"""Handles a call. It receives the call's line, if any, and returns whether everything is written."""
+"""Handles a notification. It receives the line sent with it, if any, and returns whether everything is flushed."""
 
 
 async def serve(folder: str, name: str, look: Look) -> asyncio.Server | None:
@@ -51,7 +50,9 @@ async def serve(folder: str, name: str, look: Look) -> asyncio.Server | None:
 
 
 def call(folder: str, name: str, line: bytes = b"\n", timeout_s: float = TIMEOUT_S) -> bool:
-    """Call a process and return whether it has flushed. A hung process handles the call when it resumes."""
+    """Notify a process of a change to the recording, and return whether it has flushed its lines. A hung process
+    handles the notification when it resumes.
+    """
     try:
         with _address(folder, name) as address, socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as link:
             link.settimeout(timeout_s)
@@ -63,7 +64,7 @@ def call(folder: str, name: str, line: bytes = b"\n", timeout_s: float = TIMEOUT
 
 
 def call_all(folder: str) -> list[str]:
-    """Call every process and return the names of those that have flushed."""
+    """Notify every process of a change to the recording, and return the names of those that have flushed their lines."""
     from concurrent.futures import ThreadPoolExecutor
 
     found = sorted(os.listdir(folder)) if os.path.isdir(folder) else []

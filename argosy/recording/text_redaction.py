@@ -14,7 +14,7 @@ from argosy.recording import credentials
 from argosy.recording.credentials import LEFT_OUT, looks_random
 
 KEY_GAP_LINES: Final = 8
-"""A key whose END line is missing counts as over after this many lines without any of its data."""
+"""A private key without an END marker is assumed to have ended after this many lines that contain no key data."""
 _MARKER: Final = re.compile(r"-----(BEGIN|END) ([A-Z0-9 ]{1,40}+)(?:-----)?")
 _WORD: Final = re.compile(r"(?:[A-Za-z0-9+/]++|\\++(?:/|u00(?:2[bBfF]|3[dD])))+={0,2}|\\++")
 """Base64, also with the characters that some JSON encoders escape."""

@@ -111,7 +111,7 @@ class Resource:
         return self._client
 
     async def pause(self, seconds: float) -> None:
-        """Sleep before a retry; see `Client.pause`."""
+        """Sleep before a retry. If no API server was reachable, wake as soon as one responds to another request."""
         await self._client.pause(seconds)
 
     def target(self, name: str = "", namespace: str = "", subresource: str = "") -> pb.Target:

@@ -15,7 +15,8 @@ from typing import Final
 RUSH_WRITES: Final = 8
 """The number of concurrent writes that counts as a burst."""
 CALM_S: Final = 0.25
-"""A burst ends only after this long below the threshold, because writes come in waves."""
+"""How long the number of concurrent writes must stay below the threshold before a burst ends. Writes come in waves.
+"""
 SPARE_WRITES: Final = 64
 """The maximum number of concurrent low-priority writes."""
 

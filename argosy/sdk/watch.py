@@ -96,7 +96,9 @@ class _State:
 async def follow(
     resource: Resource, *, namespace: str, labels: str, fields: str, bookmarks: bool, patience_s: float | None = None
 ) -> AsyncGenerator[Event, None]:
-    """Yield the current state and then every change; see `Resource.follow`."""
+    """Yield a resource's current objects and then every change, reconnecting as needed. This implements
+    `Resource.follow`.
+    """
     client = resource.client
     pauses = _Pauses(client, client.patience_s if patience_s is None else patience_s)
     state = _State()
@@ -210,7 +212,7 @@ def shown(obj: JsonObject) -> str:
 
 
 async def wait(resource: Resource, name: str, namespace: str, goal: Goal, timeout_s: float) -> JsonObject:
-    """Wait until an object meets the goal; see `Resource.wait`."""
+    """Wait until an object reaches the target state, and return it. This implements `Resource.wait`."""
     last: JsonObject = {}
     events = follow(
         resource,

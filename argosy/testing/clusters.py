@@ -46,9 +46,11 @@ POLL_S = 0.1
 MAX_POLL_S = 1.0
 LEAST_PAUSE_S = 0.02
 CHECKING_SHARE = 0.2
-"""The largest fraction of time spent on checks that changes trigger. The rest is left for the cluster."""
+"""The largest fraction of time that `eventually` spends rerunning its check after changes. The rest is left for the
+cluster.
+"""
 MAX_SEEN = 8
-"""The maximum number of a check's queries that are watched for changes."""
+"""The maximum number of queries that `eventually` watches for changes between attempts."""
 _ANY: Any = object()
 """The default for `equals`, which accepts any truthy value."""
 harmed: set[str] = set()

@@ -20,5 +20,7 @@ class NotSo(AssertionError):
 
 
 def is_verdict(failure: pytest.ExceptionInfo[BaseException] | None) -> bool:
-    """Return whether to hide the plugin's frames (`__tracebackhide__`). They are shown for possible bugs."""
+    """Return whether pytest should hide the plugin's stack frames for this failure (`__tracebackhide__`). They are
+    hidden for ordinary test failures and shown for unexpected exceptions.
+    """
     return failure is None or failure.errisinstance((AssertionError, ApiError, ValueError))

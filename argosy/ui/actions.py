@@ -94,7 +94,9 @@ class ActionError(UserError):
 
 @dataclass(frozen=True)
 class Actions:
-    """The actions of one cluster, whose context is in `kubeconfig`. An API-only cluster has no fault actions."""
+    """The actions that the web UI can run on one cluster, whose context is in `kubeconfig`. An API-only cluster has
+    no fault actions.
+    """
 
     cluster: str
     kubeconfig: str

@@ -1,4 +1,6 @@
-"""Holds the story parts that the UI server sends: one for a file, or a growing list for a live cluster."""
+"""Holds the timeline data that the UI server sends to browsers, in parts: one for a file, or a growing list for a
+live cluster.
+"""
 
 from __future__ import annotations
 
@@ -22,13 +24,13 @@ PAUSE_S: Final = 0.25
 REST_FACTOR: Final = 3
 """The minimum ratio of idle time to work time, so that a large cluster is polled less often."""
 MAX_BYTES: Final = 16 << 20
-"""The size limit of the parts after the first. Past it, the story restarts from the current state and browsers reload
-it.
+"""The size limit of all timeline parts after the first. Above it, the timeline restarts from the current state and
+browsers reload.
 """
 
 
 class Feed:
-    """A thread-safe list of story parts."""
+    """A thread-safe list of the timeline parts that browsers fetch."""
 
     def __init__(self) -> None:
         self._news = threading.Condition()
@@ -45,7 +47,9 @@ class Feed:
         return feed
 
     def parts(self, start: int, timeout_s: float) -> JsonObject:
-        """Return the parts from number `start` on, waiting for one. `anew` means the browser must reload."""
+        """Return the timeline parts from number `start` on, waiting up to `timeout_s` for one. If the result's "anew"
+        key is true, the browser must reload.
+        """
         with self._news:
             self._news.wait_for(lambda: self._trouble or self._first + len(self._parts) > start, timeout_s)
             anew = 0 < start <= self._first

@@ -11,11 +11,10 @@ NEIGHBOURS: Final = 15
 
 
 class Names(list[str]):
-    """Must not be changed once `around` has been called."""
+    """A list of names that can be searched for near matches. It must not be changed once `around` has been called."""
 
     def around(self, name: str) -> dict[str, str]:
-        """Return the candidates for a lower-case name, by their own lower-case form.
-
+        """Return the names that the lower-case `name` may be a misspelling of, keyed by their lower-case form.
         A misspelling leaves the start or the end of a name intact, so in a long list the candidates are its
         neighbours when names are sorted forwards and when they are sorted backwards.
         """

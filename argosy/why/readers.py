@@ -31,7 +31,7 @@ TAIL_LINES: Final = 2 * LOG_LINES
 MAX_LOG_BYTES: Final = 256 << 10
 MAX_LIST_BYTES: Final = 512 << 20
 CALL_TIMEOUT_S: Final = 600.0
-"""Callers have shorter limits of their own."""
+"""A generous timeout for one HTTPS request. Callers apply shorter timeouts of their own."""
 _JSON: Final = "application/json"
 _DISCOVERY: Final = f"{_JSON};g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 _OUTLINES: Final = f"{_JSON};g=meta.k8s.io;v=v1;as=PartialObjectMetadataList,{_JSON}"

@@ -254,7 +254,9 @@ class Snapshot:
         return [obj for obj in self._owned.get(meta.uid(owner), ()) if kind in (EVERY_KIND, kind_of(obj))]
 
     def events(self, obj: JsonObject, *reasons: str) -> list[JsonObject]:
-        """Return the object's events, oldest first and optionally by reason, without those of earlier namesakes."""
+        """Return the object's events, oldest first, optionally only those with one of `reasons`. Events about an
+        earlier object with the same name are excluded.
+        """
         kind, namespace, name = str(obj.get("kind", "")), meta.namespace(obj), meta.name(obj)
         self.knows("Event", namespace, fields=_field("involvedObject.name", name))
         found = [

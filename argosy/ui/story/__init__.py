@@ -1,1 +1,1 @@
-"""Converts the lines of a recording to a story: the data that the web UI draws."""
+"""Converts the lines of a recording to the timeline data that the web UI draws, which this package calls a story."""

@@ -1,4 +1,6 @@
-"""Ranks the suspects from the history and from the moment of failure, with the most likely cause first."""
+"""Ranks the likely causes of a test's failure, using both the recorded history and the state at the moment of
+failure.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +22,9 @@ _CAUSES: Final = set(Reason) - _SYMPTOMS - {Reason.IN_PROGRESS}
 
 
 def of_failure(past: Past, waits: Sequence[Wait], unwell_before: Collection[Track]) -> list[Suspect]:
-    """Rank the suspects of a failed test. Objects that were unhealthy before it began come last.
-
-    Those may be another test's. Suspects that can make objects unhealthy come before the unhealthy objects.
+    """Return the likely causes of a test's failure, most likely first.
+    Objects that were unhealthy before the test began come last, because they may belong to another test. Problems
+    that can make objects unhealthy come before the unhealthy objects themselves.
     """
     fresh = [wait for wait in waits if wait.track not in unwell_before]
     older = [wait for wait in waits if wait.track in unwell_before]
@@ -44,7 +46,7 @@ def of_failure(past: Past, waits: Sequence[Wait], unwell_before: Collection[Trac
 
 
 def without_failure(past: Past) -> list[Suspect]:
-    """Return only the suspects that are wrong regardless of what was meant to happen."""
+    """Return the problems that are worth showing even if no test failed: rejected writes, fighting writers and loops."""
     refusals = suspects.refusals(past, suspects.REPEATED)
     return _first(refusals, suspects.fights(past), suspects.churn(past), suspects.hot_loops(past))
 

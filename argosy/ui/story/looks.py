@@ -1,7 +1,8 @@
-"""Computes an object's look: the summary and links that the web UI needs to draw it without opening it.
-
-A look has a `tone` (ok, busy, bad, idle or none) and a status `word`. Depending on the kind, it also has a `count`, a
-`note`, `restarts`, and the track IDs of its `owner`, its `node` and the `targets` that it routes to.
+"""Computes an object's display status: the summary and links that the web UI needs to draw the object without loading
+it.
+A display status has a color class `tone` (ok, busy, bad, idle or none) and a status text `word`. Depending on the
+kind, it also has a `count`, a `note`, `restarts`, and the IDs of its `owner`, its `node` and the `targets` that it
+routes to.
 """
 
 from __future__ import annotations
@@ -129,7 +130,9 @@ def _ingress(ingress: JsonObject, tracks: Tracks) -> Look:
 
 
 def _any(obj: JsonObject, _tracks: Tracks) -> Look:
-    """Derive a look from conventional conditions or the phase. A custom resource's status may have any shape."""
+    """Derive a display status from conventional conditions or the phase. A custom resource's status may have any
+    shape.
+    """
     given = [each for each in columns.items_at(obj, "status", "conditions") if isinstance(each, dict)]
     for condition in given:
         if (name := condition.get("type")) in ("Ready", "Available"):

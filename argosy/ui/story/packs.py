@@ -24,7 +24,9 @@ def packed(value: Any) -> str:
 
 
 def pack(changes: Iterable[Change]) -> tuple[list[str], dict[int, int]]:
-    """Return the packs and the pack index of each track. A pack maps tracks to the edits of each change."""
+    """Compress the changes into packs, and return them with the index of each object's pack. A pack maps object IDs
+    to the field edits of each change.
+    """
     by_track: dict[int, list[list[Any]]] = defaultdict(list)
     for change in changes:
         by_track[change.track.id].append(_edits(change))

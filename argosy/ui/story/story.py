@@ -1,5 +1,5 @@
-"""Converts a recording to the parts that the web UI loads: one for a file, or a series for a live cluster.
-
+"""Converts a recording to the timeline data that the web UI loads, in parts: one for a file, or a series for a live
+cluster.
 Times are seconds since the recording's start. The browser's side is argosy/ui/web/src/model/story.js.
 """
 
@@ -27,7 +27,7 @@ from argosy.ui.story.tracks import Change, Track, Tracks, is_built_in, writer_of
 
 TICK_S: Final = 1e-6
 LIVE_WINDOW_S: Final = 60.0
-"""How far back a live cluster is searched for suspects."""
+"""How much of a live cluster's recent history is searched for problems."""
 _LISTS: Final = (
     "objects",
     "looks",
@@ -64,7 +64,9 @@ class Story:
         self._last_waits: JsonObject = {}
 
     def tell(self, lines: Iterable[Line], until_s: float = 0.0) -> Part:
-        """Return the next part, which extends at least to `until_s`. `lines` must come from `history.resolved`."""
+        """Convert new recording lines to the next part of the timeline, which extends at least to `until_s`. `lines`
+        must come from `history.resolved`.
+        """
         timed = [(self._time(line), line) for line in lines]
         known, changes = len(self._tracks.all), len(self._changes)
         for _, line in timed:

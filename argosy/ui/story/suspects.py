@@ -1,7 +1,6 @@
 """Finds problems that only a history shows: fighting writers, loops, rejected writes and ignored changes.
-
-`argosy.why` examines one moment. Each rule here reads what happened before that moment, and yields its suspects with
-the strongest first.
+`argosy.why` examines one moment. Each rule here reads what happened before that moment, and yields likely causes, the
+most likely first.
 """
 
 from __future__ import annotations
@@ -46,7 +45,7 @@ class Suspect:
     object: int | None
     evidence: Sequence[Clue] = ()
     tab: str = "history"
-    """The UI tab that shows the most about this suspect."""
+    """The tab of the web UI that shows the most about this cause."""
 
     def as_json(self) -> JsonObject:
         return {**vars(self), "evidence": [clue._asdict() for clue in self.evidence[-MAX_EVIDENCE:]]}
@@ -54,7 +53,9 @@ class Suspect:
 
 @dataclass(frozen=True)
 class Past:
-    """The history of the period under examination, which ends at `t`. All but `changes` are in the UI's format."""
+    """The recorded history that is searched for likely causes, up to time `t`. All but `changes` are in the UI's
+    format.
+    """
 
     t: float
     tracks: Tracks

@@ -26,7 +26,7 @@ _OPS: Final[dict[str, Op]] = {"create": "created", "update": "changed", "delete"
 
 @dataclass(eq=False, slots=True)
 class Track:
-    """The history of one key. An object that is deleted and recreated stays on the same track."""
+    """One object of a recording, followed by its key. An object that is deleted and recreated keeps the same entry."""
 
     id: int
     key: str
@@ -85,7 +85,7 @@ class Tracks:
         self._by_uid: dict[str, Track] = {}
 
     def introduce(self, key: str, obj: JsonObject) -> None:
-        """Create an object's track in advance, so that earlier lines can refer to it."""
+        """Start tracking an object in advance, so that earlier lines of the recording can refer to it."""
         track = self.by_key.get(key)
         if track is None:
             kind, group = str(obj.get("kind", "")), str(obj.get("apiVersion", "")).rpartition("/")[0]
@@ -117,11 +117,11 @@ class Tracks:
         return self._by_name.get((kind, namespace, name)) or self._by_name.get((kind, "", name))
 
     def referred_to(self, reference: JsonObject) -> Track | None:
-        """Return the track that an Event's or an endpoint's object reference points to."""
+        """Return the tracked object that an Event's or an endpoint's object reference points to."""
         kind, namespace, name = (reference.get(each, "") for each in ("kind", "namespace", "name"))
         return self._by_uid.get(reference.get("uid") or "none") or self.named(kind, namespace, name)
 
     def owner_of(self, obj: JsonObject) -> Track | None:
-        """Return the track of the object's controller, or else of its first owner."""
+        """Return the tracked object that is this object's controller, or else its first owner."""
         owner = meta.controller_of(obj) or next(iter(meta.owner_references(obj)), None)
         return None if owner is None else self._by_uid.get(owner.get("uid") or "none")

@@ -1,4 +1,6 @@
-"""Finds which objects are waiting, and why, by running `argosy.why` on selected moments of a recording."""
+"""Finds which objects are unhealthy or not ready, and why, by running `argosy.why` at selected moments of a
+recording.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +58,7 @@ def moments(times: Sequence[float], objects: int) -> set[float]:
 
 
 def waiting(snapshot: why.Snapshot, tracks: Tracks) -> list[Wait]:
-    """Return the waiting objects, most likely cause first. `tracks` must be at the snapshot's moment."""
+    """Return the unhealthy objects in a snapshot, most likely cause first. `tracks` must be at the snapshot's moment."""
     unwell = why.unwell(snapshot)
     if not unwell:
         return []

@@ -47,7 +47,9 @@ def state_of(status: JsonObject, name: str, field: str = "state") -> JsonObject 
 
 
 def bad_end(status: JsonObject, now: float) -> JsonObject | None:
-    """Return the last termination if that is the container's problem. A crash loop cycles through three states."""
+    """Return the container's last `terminated` state if that termination is its current problem, or else None. A
+    container in a crash loop may be terminated, waiting or briefly running.
+    """
     ended, running = state_of(status, "terminated"), state_of(status, "running")
     before = state_of(status, "terminated", "lastState")
     if ended is not None:
@@ -60,7 +62,7 @@ def bad_end(status: JsonObject, now: float) -> JsonObject | None:
 
 
 class Container:
-    """One container of a pod, with its status."""
+    """Diagnoses one container of a pod from its spec and status."""
 
     def __init__(
         self, snapshot: Snapshot, pod: JsonObject, spec: JsonObject, status: JsonObject, is_init: bool
@@ -197,7 +199,7 @@ class Container:
 
 
 def containers_of(snapshot: Snapshot, pod: JsonObject) -> list[Container]:
-    """Return a pod's containers in start order."""
+    """Return a diagnoser for each of a pod's containers, in start order."""
     found = []
     for specs, statuses in (("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")):
         by_name = {each.get("name"): each for each in meta.status(pod).get(statuses) or ()}

@@ -13,7 +13,9 @@ from argosy.why.rules.phrases import about, listed, merge_patch, subject
 from argosy.why.snapshot import EVERY_KIND, Snapshot, event_time, kind_of, seconds
 
 SLACK_S: Final = 5.0
-"""How long past the deletionTimestamp controllers and kubelets may take."""
+"""How long past an object's deletionTimestamp controllers and kubelets may take before the deletion counts as
+overdue.
+"""
 OVERDUE_S: Final = 30.0
 """After this long beyond its grace period a pod is stuck, even if no Event says why."""
 _LONG_ID: Final = re.compile(r"\b([0-9a-f]{12})[0-9a-f]{52}\b")

@@ -33,7 +33,9 @@ def _set_image(container: Container, advice: str, image: str) -> tuple[str, str]
 
 
 def finding(container: Container) -> Finding:
-    """Explain a container whose waiting reason is in `WAITING`."""
+    """Explain why a container's image is unavailable. Its waiting reason must be one of `WAITING`, such as
+    ErrImagePull.
+    """
     snapshot, pod = container.snapshot, container.pod
     image, reason = str(container.spec.get("image", "")), container.waiting.get("reason")
     # The runtime wraps the registry's response in clauses that each repeat the image's name.

@@ -25,7 +25,9 @@ class Verdict(NamedTuple):
     summary: str
     findings: Sequence[Finding] = ()
     may_be_meant: bool = False
-    """Whether the state may be intentional. If so, it is reported only on a query for this object or its kind."""
+    """Whether the state may be intentional, as for a suspended Job. If so, it is reported only when the user asks
+    about this object or its kind.
+    """
 
 
 def named(kind: str, name: str) -> str:

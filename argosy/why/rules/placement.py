@@ -22,7 +22,7 @@ _NODES: Final = re.compile(r"^node\(s\) (?:were |had )?")
 _DEFAULT_SCHEDULER: Final = "default-scheduler"
 
 Detail = tuple[str, tuple[str, str]]
-"""What a filter compared, and (advice, command)."""
+"""The values that a scheduler filter compared, and the suggested next step as (advice, command)."""
 
 
 def finding(snapshot: Snapshot, pod: JsonObject) -> Finding:

@@ -16,7 +16,9 @@ T = TypeVar("T")
 
 
 def derive(snapshot: Snapshot, pod: JsonObject, compute: Callable[[Snapshot, Sequence[Policy]], T]) -> T:
-    """Return `compute` of the policies that select the pod. Pods with the same policies share the result."""
+    """Call `compute` with the NetworkPolicies that select the pod, and return its result. The result is cached for
+    pods with the same policies.
+    """
     if meta.spec(pod).get("hostNetwork"):
         return compute(snapshot, ())
     namespace, labels = meta.namespace(pod), meta.labels(pod)

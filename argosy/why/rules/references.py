@@ -26,7 +26,7 @@ class Reference(NamedTuple):
 
 
 def of(pod: JsonObject) -> list[Reference]:
-    """Return the references without which the pod cannot start."""
+    """Return the ConfigMap and Secret references that must resolve before the pod can start."""
     spec = meta.spec(pod)
     containers = (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
     found = [each for container in containers for each in _of_container(container)]
