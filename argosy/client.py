@@ -83,7 +83,7 @@ class Client(BuiltinResources):
         patience_s: float = 0.0,
     ) -> None:
         if not addresses:
-            raise ValueError("at least one API server address is needed")
+            raise ValueError("at least one API server address is required")
         self._channels: list[Channel] = [network.dial(address, tls) for address in addresses]
         self._current = 0
         self._metadata = {"authorization": f"Bearer {token}"} if token else {}

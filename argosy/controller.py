@@ -149,7 +149,7 @@ class Controller(Generic[C]):
     def writer(self, resource: ResourceName) -> Resource:
         """Return a handle for writing a resource. Raises KeyError if the resource is not in `writes`."""
         if resource not in self.writes:
-            raise KeyError(f"{self.name} does not declare to write {resource.plural}")
+            raise KeyError(f"controller {self.name} cannot write {resource.plural}: add the resource to its `writes`")
         return self._client.resource(*resource[:3])
 
     async def reconcile(self, key: str) -> float | None:
@@ -206,7 +206,7 @@ class Controller(Generic[C]):
 
 async def _forever(loop: Loop) -> None:
     await loop()
-    raise RuntimeError("a controller's loop ended by itself")
+    raise RuntimeError("a controller's background loop returned, but it must run until cancelled")
 
 
 @background.owner

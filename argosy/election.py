@@ -46,7 +46,10 @@ class LeaseConfig:
 
     def __post_init__(self) -> None:
         if not self.retry_s * JITTER < self.renew_s < self.lease_s:
-            raise ValueError("a lease needs retry period * 1.2 < renew deadline < lease duration")
+            raise ValueError(
+                "invalid leader election timings: they must satisfy retry period * 1.2 < renew deadline < "
+                "lease duration"
+            )
 
 
 class LeaderElector:
@@ -214,7 +217,7 @@ class LeaderElector:
             async with asyncio.timeout(self._config.retry_s):
                 await self._leases.update({**self._seen, "spec": spec})
         except (ApiError, TimeoutError) as error:
-            log.debug("lease was not released", lease=self._config.name, error=error)
+            log.debug("failed to release the lease", lease=self._config.name, error=error)
 
 
 async def _first(*tasks: asyncio.Future[None]) -> None:

@@ -236,7 +236,7 @@ class EventRecorder:
             async with asyncio.timeout(timeout_s):
                 await self._idle.wait()
         except TimeoutError:
-            log.debug("events were left behind", count=len(self._queue))
+            log.debug("timed out flushing events", count=len(self._queue))
 
     async def _record(self, event: JsonObject) -> None:
         correlated = self._correlator.correlate(event, self._host.clock.now())
@@ -252,9 +252,9 @@ class EventRecorder:
                 return
             except ApiError as error:
                 if error.code < 500 and error.code != 429:
-                    log.debug("event was refused", reason=final["reason"], error=error.message)
+                    log.debug("event rejected", reason=final["reason"], error=error.message)
                     break
-                log.debug("event was not written", reason=final["reason"], attempt=attempt, error=error.message)
+                log.debug("failed to write event", reason=final["reason"], attempt=attempt, error=error.message)
                 await asyncio.sleep(RETRY_S * (0.5 + self._host.rng.random()))
         self._correlator.forget(key)
         self.dropped += 1

@@ -320,7 +320,7 @@ class Informer:
             except asyncio.CancelledError:
                 raise
             except Exception:
-                log.exception("informer failed, lists again", resource=self.source.plural)
+                log.exception("informer failed, relisting", resource=self.source.plural)
                 relist, consistent = True, True
             await self._pause()
 

@@ -230,7 +230,9 @@ async def _work(queue: WorkQueue, reconcile: Reconcile, name: str) -> None:
         except ApiError as error:
             if error.namespace_terminating:
                 # Retries would fail until the namespace and its objects are gone.
-                log.debug("given up", queue=name, key=key, error=error.message)
+                log.debug(
+                    "not retrying, because the namespace is terminating", queue=name, key=key, error=error.message
+                )
                 queue.forget(key)
                 continue
             pause_s = queue.add_failed(key)

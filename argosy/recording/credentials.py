@@ -11,7 +11,7 @@ import binascii
 import re
 from typing import Final
 
-LEFT_OUT: Final = "(left out)"
+LEFT_OUT: Final = "(redacted)"
 _NAME: Final = (
     r"token|passw(?:or)?d|passphrase|(?:api|private|secret[-_]?access|certificate)[-_]?key|secret_key"
     r"|client[-_]?secret|(?-i:_SECRET)|token-secret|client-key-data"

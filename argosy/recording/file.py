@@ -60,7 +60,7 @@ def read(path: Path) -> Iterator[Line]:
             if is_empty:
                 check_first(name, line)
             if line is None:
-                raise RecordingError(f"{name} is damaged: line {number} is not one of a recording")
+                raise RecordingError(f"{name} is damaged: line {number} is not a valid recording line")
             try:
                 line_types.check(line)
             except ValueError as error:
@@ -110,7 +110,7 @@ def _texts(name: str, file: BinaryIO) -> Iterator[tuple[int, bytes]]:
             number += whole.count(b"\n", at)
         pending += chunk[end:]
         if len(pending) > MAX_LINE_BYTES:
-            raise RecordingError(f"{name} is not a recording: it has a line of more than {MAX_LINE_BYTES >> 20} MiB")
+            raise RecordingError(f"{name} is not a recording: it has a line longer than {MAX_LINE_BYTES >> 20} MiB")
     yield number, bytes(pending)
 
 

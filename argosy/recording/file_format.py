@@ -30,9 +30,9 @@ def encode(line: Line) -> bytes:
 def check_first(name: str, line: Line | None) -> None:
     """Raise RecordingError unless the first line marks a recording of the supported version."""
     if line is None or line.get("type") != "recording":
-        raise RecordingError(f"{name} is not a recording; `argosy record save FILE` writes one")
+        raise RecordingError(f"{name} is not a recording; create one with `argosy record save FILE`")
     if line.get("version") != VERSION:
         raise RecordingError(
-            f"{name} is a recording of version {line.get('version')!r}, and this release reads version {VERSION}: "
-            "upgrade Argosy"
+            f"{name} has recording format version {line.get('version')!r}, but this release reads only version "
+            f"{VERSION}; upgrade Argosy"
         )

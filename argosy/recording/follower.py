@@ -33,7 +33,7 @@ class _Merge:
         """Open the recording. Raises RecordingError or OSError if it is missing or unreadable."""
         found = settings or folder.settings(path)
         if found is None:
-            raise RecordingError(f"{path} has no recording")
+            raise RecordingError(f"{path} contains no recording")
         check_first(path, {"type": "recording", "version": found.version})
         self.settings: Settings = found
         self.begun_s: float | None = None
@@ -87,10 +87,14 @@ class _Merge:
     def _resume(self, part: str, segment: Line) -> None:
         """Handle a break in one of the supervisor's parts, adding a `gap` line if something was lost."""
         if segment["lost"] or segment["failed"]:
-            cause = "they made room for later ones" if segment["lost"] else "they could not be written"
+            cause = (
+                ("they were deleted to stay within the size limit")
+                if segment["lost"]
+                else "they could not be written"
+            )
             text = f"{_WHAT[part]} are missing: {cause}"
         elif part == folder.MACHINE and part in self._heard_s:
-            text = "no supervisor ran: processes, faults and some logs of this time are missing"
+            text = "the supervisor was not running, so processes, faults and some logs are missing for this period"
         else:
             self._repeated_s = dict(self._logged_s)
             return

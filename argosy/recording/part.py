@@ -67,7 +67,7 @@ class Part:
         try:
             found = folder.in_force(self.folder)
         except (RecordingError, OSError) as error:
-            log.error("cannot tell whether to record", error=error)
+            log.error("cannot read the recording settings", error=error)
             found = None
         if found == self._settings:
             return False

@@ -140,7 +140,7 @@ class Revisions:
 
 
 def gap(since_s: float, until_s: float) -> Line:
-    text = "no API server recorded: changes of this time are missing, with who made them"
+    text = "no API server was recording, so changes and their authors are missing for this period"
     return {"type": "gap", "t": until_s, "since": since_s, "what": "objects", "text": text}
 
 

@@ -43,7 +43,7 @@ async def serve(folder: str, name: str, look: Look) -> asyncio.Server | None:
             address = held.enter_context(_address(folder, name))
             server = await asyncio.start_unix_server(answer, address, limit=MAX_CALL_BYTES)
         except OSError as error:
-            log.error("cannot be told to record", folder=folder, error=error)
+            log.error("cannot listen for recording commands", folder=folder, error=error)
             return None
         weakref.finalize(server, held.pop_all().close)  # On close, the server unlinks its socket by that address.
         return server

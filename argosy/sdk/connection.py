@@ -41,7 +41,7 @@ def of_cluster(name: str) -> ClusterAccess:
     sockets = places.api_sockets(name)
     if not sockets:
         raise errors.unavailable(
-            f"no cluster {name!r} runs on this machine (`argosy up{places.which(name)}` starts one)"
+            f"cluster {name!r} is not running on this machine; start it with `argosy up{places.which(name)}`"
         )
     pki = places.state(name) / "pki"
     tls = Tls.load(str(pki / "ca.crt"), str(pki / "admin.crt"), str(pki / "admin.key"), "localhost")
@@ -53,7 +53,7 @@ def of_kubeconfig(path: str, context: str) -> ClusterAccess:
     found = login(path, context)
     addresses, server_name = _addresses(found)
     if not found.tls.certificate or not found.tls.key:
-        raise ValueError(f"{found.path}: user {found.user} has no client certificate, which gRPC asks everybody for")
+        raise ValueError(f"{found.path}: user {found.user} has no client certificate, which the gRPC API requires")
     return ClusterAccess(addresses, replace(found.tls, server_name=found.tls.server_name or server_name), found.token)
 
 
@@ -63,7 +63,7 @@ def login(path: str, context: str) -> Login:
     config = _read(path)
     chosen = context or str(config.get("current-context") or "")
     if not chosen:
-        raise ValueError(f"{path}: there is no current context, and none was asked for")
+        raise ValueError(f"{path}: no current context is set and no context was specified")
     where = _entry(config, "contexts", "context", chosen, path)
     name, user_name = str(where.get("cluster", "")), str(where.get("user", ""))
     cluster, user = (
@@ -72,7 +72,10 @@ def login(path: str, context: str) -> Login:
     )
     server = _server(name, cluster, path)
     if cluster.get("insecure-skip-tls-verify"):
-        raise ValueError(f"{path}: cluster {name}: insecure-skip-tls-verify is not supported: Argosy always verifies")
+        raise ValueError(
+            f"{path}: cluster {name}: insecure-skip-tls-verify is not supported: Argosy always verifies the "
+            "server's certificate"
+        )
     folder = os.path.dirname(os.path.abspath(path))
     authority = _bytes(cluster, "certificate-authority", folder, path)
     certificate = _bytes(user, "client-certificate", folder, path)
@@ -98,7 +101,7 @@ def _server(name: str, cluster: dict[str, Any], path: str) -> str:
     except ValueError:
         host = None
     if url.scheme != "https" or not host:
-        raise ValueError(f"{path}: cluster {name}: server {cluster.get('server')!r} is no https URL")
+        raise ValueError(f"{path}: cluster {name}: server {cluster.get('server')!r} is not an https URL")
     return server
 
 
@@ -120,9 +123,9 @@ def _read(path: str) -> dict[str, Any]:
         with open(path, "rb") as file:
             read = yaml_io.load_kubeconfig(file.read())
     except (OSError, ValueError) as error:
-        raise ValueError(f"{path} cannot be read: {error}") from None
+        raise ValueError(f"cannot read {path}: {error}") from None
     if not isinstance(read, dict):
-        raise ValueError(f"{path} is no kubeconfig")
+        raise ValueError(f"{path} is not a kubeconfig file")
     return read
 
 
@@ -132,7 +135,7 @@ def _entry(config: dict[str, Any], listed: str, field: str, name: str, path: str
         if isinstance(item, dict) and item.get("name") == name:
             found = item.get(field)
             return found if isinstance(found, dict) else {}
-    raise ValueError(f"{path}: there is no {field} {name!r}")
+    raise ValueError(f"{path}: {field} {name!r} not found")
 
 
 def _bytes(entry: dict[str, Any], field: str, folder: str, path: str) -> bytes:
@@ -154,7 +157,9 @@ def _bytes(entry: dict[str, Any], field: str, folder: str, path: str) -> bytes:
 def _token(user: dict[str, Any], folder: str, path: str) -> str:
     for field in ("exec", "auth-provider", "username", "as"):
         if user.get(field):
-            raise ValueError(f"{path}: a user's {field!r} is not supported; client certificates and tokens are")
+            raise ValueError(
+                f"{path}: the user field {field!r} is not supported; use a client certificate or a token"
+            )
     if token := user.get("token"):
         return str(token)
     return _bytes({"t": user.get("tokenFile")}, "t", folder, path).decode().strip()

@@ -52,7 +52,7 @@ def compile_path(path: str) -> Getter:
     while at < len(path):
         match = _STEP.match(path, at)
         if match is None:
-            raise PathError(f"cannot understand {path[at:]!r} in the path {path!r}")
+            raise PathError(f"cannot parse {path[at:]!r} in the path {path!r}")
         steps.append(_step(match))
         at = match.end()
 
@@ -144,7 +144,7 @@ _COMPARE: Final[dict[str, Callable[[Any, Any], bool]]] = {
 def _filter(text: str) -> Callable[[Any], Iterator[Any]]:
     match = _FILTER.fullmatch(text)
     if match is None:
-        raise PathError(f"cannot understand the filter {text!r}")
+        raise PathError(f"cannot parse the filter {text!r}")
     get = compile_path(match["path"] or ".")
     operator = match["operator"]
     if operator is None:
@@ -167,7 +167,7 @@ def _literal(text: str) -> Any:
     try:
         return orjson.loads(text)
     except orjson.JSONDecodeError:
-        raise PathError(f"{text!r} is no value to compare with") from None
+        raise PathError(f"{text!r} is not a valid value in a filter") from None
 
 
 def format_value(value: Any) -> str:

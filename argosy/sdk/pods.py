@@ -152,7 +152,7 @@ class Pods(Resource):
                     await asyncio.gather(feeding, return_exceptions=True)
                 return ExecResult(b"".join(output[STDOUT]), b"".join(output[STDERR]), process.exit_code)
         except TimeoutError:
-            raise errors.timeout(f"the command in pod {name} did not end within {timeout_s:g} s") from None
+            raise errors.timeout(f"the command in pod {name} did not finish within {timeout_s:g} s") from None
 
     def open_exec(
         self,
@@ -166,7 +166,9 @@ class Pods(Resource):
     ) -> Process:
         """Return an interactive command, to be used with `async with`. With `tty`, all output arrives on stdout."""
         if isinstance(command, str):
-            raise TypeError("a command is a list of words; use ['sh', '-c', COMMAND] for a line of shell")
+            raise TypeError(
+                "command must be a list of arguments; use ['sh', '-c', COMMAND] to run a shell command line"
+            )
         options = {
             "command": list(command),
             "container": container or None,
@@ -223,7 +225,7 @@ class Process:
 
     async def __aiter__(self) -> AsyncGenerator[tuple[int, bytes], None]:
         """Yield output as (channel, data). Raises ApiError if the command cannot start or the connection is lost."""
-        assert self._messages is not None, "use it inside `async with`"
+        assert self._messages is not None, "a Process must be used inside `async with`"
         try:
             async for message in self._messages:
                 frame = pb.ExecFrame.FromString(message)
@@ -243,7 +245,7 @@ class Process:
         """The command's exit code. Raises RuntimeError until the output has been read to the end."""
         code = remotecommand.exit_code(self._status) if self._status is not None else None
         if code is None:
-            raise RuntimeError("the command has not ended: read its output to the end")
+            raise RuntimeError("the command has not exited yet: read its output to the end first")
         return code
 
     async def write(self, data: bytes) -> None:

@@ -176,11 +176,11 @@ class Goal:
 def goal(condition: str, until: Check | None, deleted: bool) -> Goal:
     """Build a Goal from the arguments of `Resource.wait`. Raises ValueError unless exactly one is given."""
     if bool(condition) + (until is not None) + deleted != 1:
-        raise ValueError("wait needs one of condition, until and deleted")
+        raise ValueError("wait needs exactly one of the arguments condition, until and deleted")
     if deleted:
         return Goal("deleted", None)
     if until is not None:
-        return Goal("as was asked", until)
+        return Goal("in the expected state", until)
     type_, _, wanted = condition.partition("=")
     return Goal(condition, lambda obj: condition_met(obj, type_, wanted or "True"))
 

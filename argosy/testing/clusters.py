@@ -405,7 +405,7 @@ class Cluster:
     def need_containers(self) -> None:
         """Raise NoContainers on an API-only cluster, or skip the test with `--argosy-containers=skip`."""
         if self.api_only:
-            reason = "this cluster is an API only: no container runs in it, and no process can be harmed"
+            reason = "this cluster is API-only, so it cannot run containers or inject faults"
             if self.skips:
                 pytest.skip(reason)
             raise NoContainers(reason)
@@ -507,12 +507,12 @@ class Cluster:
                 value = check()
                 if value == equals if equals is not _ANY else value:
                     return value
-                problem = repr(value) if equals is _ANY else f"{value!r}, not {equals!r}"
+                problem = repr(value) if equals is _ANY else f"got {value!r}, expected {equals!r}"
             except (AssertionError, ApiError, KeyError, IndexError) as error:
                 problem = error if isinstance(error, AssertionError | ApiError) else repr(error)
             now = self._clock.monotonic()
             if now - began >= timeout_s:
-                said = f"{what or getattr(check, '__name__', 'check')}: not so after {timeout_s:g} s: {problem}"
+                said = f"{what or getattr(check, '__name__', 'check')}: timed out after {timeout_s:g} s: {problem}"
                 raise NotSo("\n\n".join((said, *self._explain_seen())))
             if poll_s is None:
                 self._await_news(min(max((now - began) / 10, POLL_S), MAX_POLL_S), now - asked)

@@ -58,7 +58,7 @@ def run(
         )
     except subprocess.TimeoutExpired as error:
         printed = b"".join(part or b"" for part in (error.stdout, error.stderr)).decode(errors="replace")
-        raise CommandFailed(f"{shown}: not done after {timeout_s:g} s\n{printed}") from None
+        raise CommandFailed(f"{shown}: timed out after {timeout_s:g} s\n{printed}") from None
     if check and done.returncode != 0:
         raise CommandFailed(f"{shown}: exit code {done.returncode}\n{done.stdout}{done.stderr}")
     return done
@@ -156,11 +156,11 @@ class Spawned:
 
         code = self.process.poll()
         if code is None:
-            state = "runs"
+            state = "is still running"
         elif self.is_stopped and not self._had_ended:
             state = "ran until it was stopped"
         else:
-            state = f"ended with exit code {code}" if code >= 0 else f"was ended by signal {-code}"
+            state = f"exited with code {code}" if code >= 0 else f"was killed by signal {-code}"
         lines = self._last(LAST_BYTES).splitlines()[-LAST_LINES:]
-        head = f"`{self.command}` {state}; {'its last lines:' if lines else 'it printed nothing.'}"
+        head = f"`{self.command}` {state}; {'last lines of output:' if lines else 'it printed nothing.'}"
         return "\n    ".join((head, *map(plain, lines)))

@@ -79,4 +79,6 @@ def _is_told(explanation: Explanation, said: str) -> bool:
 def _few(explanations: Iterable[Explanation]) -> list[str]:
     texts = [str(each) for each in explanations]
     more = len(texts) - MOST_SHOWN
-    return texts[:MOST_SHOWN] + ([f"{more} more are not well."] if more > 0 else [])
+    return texts[:MOST_SHOWN] + (
+        [f"{more} more unhealthy {'object is' if more == 1 else 'objects are'} not shown."] if more > 0 else []
+    )

@@ -49,7 +49,7 @@ def cluster_kubectl() -> str:
 
     found = kubectl.which()
     if found is None:
-        pytest.fail("no kubectl on this machine: `argosy setup` installs one", pytrace=False)
+        pytest.fail("kubectl is not installed on this machine; install it with `argosy setup`", pytrace=False)
     return found
 
 
@@ -69,12 +69,14 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
     name = options.cluster_name or (f"{KEPT_NAME}-{worker}".rstrip("-") if options.keep_cluster else "")
     is_there = bool(name) and _is_there(name, options)
     if is_there and cluster_flags:
-        tell(pytestconfig, f"cluster {name!r} was there already, so `cluster_flags` had no effect")
+        tell(pytestconfig, f"cluster {name!r} already existed, so `cluster_flags` had no effect")
     if worker and options.cluster_name and not is_there:
-        pytest.fail(f"pytest's workers share cluster {name!r}: start it first, `argosy up --name {name}`", False)
+        pytest.fail(
+            f"pytest-xdist workers share cluster {name!r}; start it first with `argosy up --name {name}`", False
+        )
     is_pretended = options.cluster == "auto" and os.geteuid() != 0
     if is_pretended:
-        tell(pytestconfig, "without root, `cluster` was an API only: its nodes pretended to run containers")
+        tell(pytestconfig, "not running as root, so `cluster` was API-only and its nodes only simulated containers")
     api_only = is_pretended or options.cluster == "api"
     with contextlib.ExitStack() as stack:
         if is_there:
@@ -86,7 +88,10 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
         stack.callback(running.leave if is_there or options.keep_cluster else running.stop)
         if options.keep_cluster:
             up, down = (f"`argosy {command}{places.which(name)}`" for command in ("up", "down"))
-            tell(pytestconfig, f"cluster {name!r} runs on: {up} gives kubectl its context, {down} removes it")
+            tell(
+                pytestconfig,
+                f"cluster {name!r} is still running; {up} adds its kubectl context, and {down} deletes it",
+            )
         elif not name:
             stack.enter_context(leftovers.owning(running.name))
         yield running
@@ -102,7 +107,7 @@ def _is_there(name: str, options: Options) -> bool:
     except (ValueError, UserError) as error:
         raise pytest.fail.Exception(f"--cluster-name: {error}", pytrace=False) from None
     if config is not None and options.cluster not in ("auto", "api" if config.api_only else "nodes"):
-        sort = "is an API only" if config.api_only else "has real nodes"
+        sort = "is API-only" if config.api_only else "has real nodes"
         pytest.fail(f"--argosy-cluster={options.cluster}: cluster {name!r} {sort}", pytrace=False)
     asked = {"ipv6": {"IPv6"}, "dual": {"IPv4", "IPv6"}}.get(options.ip_family)
     if config is not None and asked not in (None, set(config.families)):

@@ -21,7 +21,9 @@ Check = Callable[[], bool]
 _PATH: Final = re.compile(
     r"""jsonpath=(['"]?)(?:\{(?P<braced>.+?)\}|(?P<bare>[^={}]+))\1(?:=(?P<value>.*))?""", re.DOTALL
 )
-_CONDITIONS: Final = "condition=TYPE[=STATUS], jsonpath={PATH}[=VALUE], create and delete are supported"
+_CONDITIONS: Final = (
+    "the supported conditions are condition=TYPE[=STATUS], jsonpath={PATH}[=VALUE], create and delete"
+)
 
 
 @dataclass(frozen=True)
@@ -62,7 +64,7 @@ def parse(arguments: Sequence[str], timeout_s: float) -> Wait:
         else:
             targets.append(word)
     if not conditions and len(targets) < 2:
-        raise ValueError(f"{' '.join(arguments)}: what is waited for? {_CONDITIONS}")
+        raise ValueError(f"{' '.join(arguments)}: no condition to wait for was given; {_CONDITIONS}")
     conditions = conditions or [targets.pop(1)]
     query = kubectl_get.parse([word for word in targets if word != "--all"])
     return Wait(query, tuple(conditions), timeout_s, tuple(targets))
@@ -109,7 +111,7 @@ def _find(read: Read, query: kubectl_get.Query) -> list[JsonObject]:
         raise AssertionError(error.message) from None
     items: list[JsonObject] = [found] if query.is_for_one else found["items"]
     if not items:
-        raise AssertionError("there are none")
+        raise AssertionError("no matching objects found")
     return items
 
 
@@ -140,7 +142,7 @@ def _deletion_check(read: Read, query: kubectl_get.Query) -> Check:
         present = {meta.uid(obj): meta.name(obj) for obj in ([found] if query.is_for_one else found["items"])}
         first = set(present) if first is None else first
         if left := [name for uid, name in present.items() if uid in first]:
-            raise AssertionError(f"left: {', '.join(left)}")
+            raise AssertionError(f"still present: {', '.join(left)}")
         return True
 
     return is_so

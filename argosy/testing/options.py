@@ -106,5 +106,5 @@ def _choice(config: pytest.Config, name: str) -> str:
     key, choices = f"argosy_{name}", _CHOICES[name][0]
     chosen = str(config.getoption(key) or config.getini(key) or choices[0])
     if chosen not in choices:
-        raise pytest.UsageError(f"{key} = {chosen}: {', '.join(choices)} are supported")
+        raise pytest.UsageError(f"{key} = {chosen} is not supported; use one of {', '.join(choices)}")
     return chosen

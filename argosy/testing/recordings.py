@@ -48,9 +48,11 @@ class TestRecording:
                     folder / name, cluster, [*self._steps(report, call), *self._output(report, call, cluster)]
                 )
             except Exception as error:  # An error here must not hide the test's own failure.
-                yield f"There is no recording of cluster {cluster.name!r}: {cluster.recording_problem or error}"
+                yield (
+                    f"Could not save a recording of cluster {cluster.name!r}: {cluster.recording_problem or error}"
+                )
             else:
-                yield f"The recording opens in a browser: {folder / name}.html"
+                yield f"Open the recording in a browser: {folder / name}.html"
 
     def _write(self, stem: Path, cluster: Cluster, further: list[JsonObject]) -> None:
         from argosy.deploy.lifecycle import recording
@@ -60,7 +62,7 @@ class TestRecording:
 
         layout = Layout(cluster.name)
         if not recording.is_on(layout):
-            raise file.RecordingError("it was not being recorded")
+            raise file.RecordingError("recording was not enabled")
         lines = list(recording.lines(layout, since_s=self._begun_s, title=self._item.nodeid, further=further))
         with results.writing(stem.parent):
             file.write(f"{stem}.jsonl.gz", lines)

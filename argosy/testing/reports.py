@@ -113,9 +113,9 @@ class Reports:
         try:
             results.keep(folder, f"{text}\n\n", found)
         except (OSError, AssertionError) as error:
-            return f"Not all logs could be kept in {folder}: {error}"
+            return f"Could not save all logs to {folder}: {error}"
         self._name(folder, item, report)
-        return f"Logs are kept in {folder}"
+        return f"Logs were saved to {folder}"
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         self._kept.update((report.nodeid, str(value)) for name, value in report.user_properties if name == PROPERTY)
@@ -128,9 +128,9 @@ class Reports:
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         notes = list(dict.fromkeys(self.notes))
         if len(self._kept) == 1:
-            notes.append(f"logs are kept in {next(iter(self._kept.values()))}")
+            notes.append(f"logs were saved to {next(iter(self._kept.values()))}")
         elif self._kept:
-            notes.append(f"logs of {len(self._kept)} tests are kept in {self._options.results}")
+            notes.append(f"logs of {len(self._kept)} tests were saved to {self._options.results}")
         for note in notes:
             terminalreporter.write_line(f"argosy: {note}", yellow=True)
 

@@ -34,10 +34,10 @@ class Value(NamedTuple):
 
 
 VALUES: Final = {
-    "kind": Value("deployment|statefulset|daemonset|replicaset", "a kind of workload"),
+    "kind": Value("deployment|statefulset|daemonset|replicaset", "a workload kind"),
     "namespace": Value(_NAME, "a namespace"),
     "name": Value(_NAME, "a name"),
-    "component": Value(_NAME, "a component, as `argosy status` names it", "Component"),
+    "component": Value(_NAME, "a component name from `argosy status`", "Component"),
     "replicas": Value("[0-9]{1,6}", "a whole number", "Replicas"),
     "percent": Value(r"[0-9]{1,3}(\.[0-9]{1,3})?", "a number up to 100", "Percent", "50"),
     "by": Value(_DURATION, "a duration such as 200ms", "By", "200ms"),
@@ -74,15 +74,15 @@ ACTIONS: Final = {
     ),
     "cordon": Action("Cordon", "Cordon", ("Node",), "kubectl cordon {name}"),
     "uncordon": Action("Uncordon", "Uncordon", ("Node",), "kubectl uncordon {name}"),
-    "kill": _fault("Kill, or cut the power", "kill"),
+    "kill": _fault("Kill or power off", "kill"),
     "pause": _fault("Pause", "pause"),
-    "restart-process": _fault("Restart in order", "restart", lasts=False),
-    "partition": _fault("Cut off from all others", "partition"),
-    "loss": _fault("Lose packets", "loss --percent={percent}"),
+    "restart-process": _fault("Restart gracefully", "restart", lasts=False),
+    "partition": _fault("Partition from the network", "partition"),
+    "loss": _fault("Drop packets", "loss --percent={percent}"),
     "delay": _fault("Delay packets", "delay --by={by}"),
-    "rate": _fault("Narrow the link", "rate --to={rate}"),
+    "rate": _fault("Limit bandwidth", "rate --to={rate}"),
     "fill-disk": _fault("Fill the disk", "fill-disk --percent={percent}"),
-    "slow-disk": _fault("Slow the disk", "slow-disk --by={by}"),
+    "slow-disk": _fault("Slow down the disk", "slow-disk --by={by}"),
     "skew-clock": _fault("Skew the clock", "skew-clock --by={skew}"),
     "heal": Action("Faults", "Heal all faults", ("cluster", "Node"), "argosy chaos heal"),
 }
@@ -123,7 +123,7 @@ class Actions:
         for needed in _needed(action):
             given, value = values.get(needed), VALUES[needed]
             if not isinstance(given, str) or not re.fullmatch(value.pattern, given.strip()):
-                raise ActionError(f"{value.label or needed}: {value.expected} is needed")
+                raise ActionError(f"{value.label or needed}: expected {value.expected}")
         words = [
             word.format_map({each: str(values[each]).strip() for each in _needed(action)})
             for word in action.line.split()
@@ -141,9 +141,12 @@ class Actions:
                 line, env=environment, input="", capture_output=True, errors="replace", timeout=TIMEOUT_S, check=False
             )
         except FileNotFoundError:
-            return {"output": "There is no kubectl on this machine: `argosy setup` installs one.", "failed": True}
+            return {
+                "output": "kubectl is not installed on this machine. Install it with `argosy setup`.",
+                "failed": True,
+            }
         except subprocess.TimeoutExpired:
-            return {"output": f"{shlex.join(words)} was not done after {TIMEOUT_S:g} s.", "failed": True}
+            return {"output": f"{shlex.join(words)} timed out after {TIMEOUT_S:g} s.", "failed": True}
         return {"output": (done.stdout + done.stderr).strip(), "failed": done.returncode != 0}
 
     def _offers(self, action: Action) -> bool:

@@ -58,12 +58,12 @@ class Feed:
 
     def follow(self, read: Callable[[], list[Line]], clock: Clock, stop: threading.Event) -> None:
         """Poll `read` for new lines until `stop` is set or the recording ends, then report why to browsers."""
-        trouble = "argosy ui has stopped following the cluster; its terminal says why."
+        trouble = "argosy ui has stopped following the cluster. See its terminal for the reason."
         try:
             self._follow(read, clock, stop)
-            trouble = "The cluster, or its recording, was stopped. What happened until then is still here."
+            trouble = "The cluster or its recording was stopped. You can still browse what happened before that."
         except (OSError, UserError) as error:
-            trouble = f"The cluster's recording cannot be read: {error}"
+            trouble = f"Cannot read the cluster's recording: {error}"
         finally:
             with self._news:
                 self._trouble = trouble

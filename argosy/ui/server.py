@@ -112,29 +112,33 @@ class _Handler(BaseHTTPRequestHandler):
             case "POST", "/command" | "/run":
                 answer = self._act(runs=url.path == "/run")
             case _:
-                raise Refused(HTTPStatus.NOT_FOUND, "There is no such page.")
+                raise Refused(HTTPStatus.NOT_FOUND, "Page not found.")
         return "application/json", msgspec.json.encode(answer)
 
     def _check_site(self) -> None:
         """Reject other hosts and origins. Any port is accepted, because the browser may be behind `ssh -L`."""
         host = self.headers.get("Host", "")
         if host.lower().partition(":")[0] not in (ADDRESS, "localhost"):
-            raise Refused(HTTPStatus.MISDIRECTED_REQUEST, f"This server answers as {ADDRESS} and localhost only.")
+            raise Refused(
+                HTTPStatus.MISDIRECTED_REQUEST, f"This server accepts only the host names {ADDRESS} and localhost."
+            )
         if self.headers.get("Origin", f"http://{host}") != f"http://{host}":
-            raise Refused(HTTPStatus.FORBIDDEN, "Requests from other sites are refused.")
+            raise Refused(HTTPStatus.FORBIDDEN, "Cross-origin requests are not allowed.")
 
     def _check_token(self) -> None:
         given = self.headers.get("Authorization", "")
         if not hmac.compare_digest(given.encode(), f"Bearer {self.server.token}".encode()):
-            raise Refused(HTTPStatus.UNAUTHORIZED, "Open the address that `argosy ui` printed, with its token.")
+            raise Refused(HTTPStatus.UNAUTHORIZED, "Open the full URL that `argosy ui` printed, including its token.")
 
     def _act(self, *, runs: bool) -> dict[str, Any]:
         length = _number(self.headers.get("Content-Length", ""), "Content-Length")
         if length > MAX_BODY_BYTES:
-            raise Refused(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, f"A request has {MAX_BODY_BYTES} bytes at most.")
+            raise Refused(
+                HTTPStatus.REQUEST_ENTITY_TOO_LARGE, f"The request body must not exceed {MAX_BODY_BYTES} bytes."
+            )
         body, actions = self.rfile.read(length), self.server.actions
         if actions is None:
-            raise Refused(HTTPStatus.FORBIDDEN, "This is a recording: nothing can be changed.")
+            raise Refused(HTTPStatus.FORBIDDEN, "This is a recording, so it is read-only.")
         try:
             request = msgspec.json.decode(body, type=Request)
             words = actions.words(request.action, request.values)

@@ -50,12 +50,12 @@ def absent(snapshot: Snapshot, kind: str, namespace: str, name: str) -> Explanat
     """Explain that an object does not exist, and suggest which one may have been meant."""
     asked, names = named(kind, name), snapshot.names(kind, namespace)
     evidence = hint(name, names)
-    next_step = "see which there are", snapshot.kubectl("", "get", kind.lower(), *(["-A"] if namespace else []))
+    next_step = "list the existing ones", snapshot.kubectl("", "get", kind.lower(), *(["-A"] if namespace else []))
     if elsewhere := [meta.namespace(each) for each in snapshot.namesakes(kind, name) if namespace]:
-        evidence = f"there is one in the namespace {listed(elsewhere)}"
-        next_step = "ask about that one", snapshot.why(elsewhere[0], asked)
+        evidence = f"an object with this name exists in namespace {listed(elsewhere)}"
+        next_step = "diagnose that object instead", snapshot.why(elsewhere[0], asked)
     elif near := nearest(name, names):
-        next_step = "ask about that one", snapshot.why(namespace, named(kind, near))
+        next_step = "diagnose that object instead", snapshot.why(namespace, named(kind, near))
     finding = Finding(Reason.MISSING, asked, "it does not exist", (evidence,), *next_step)
     return Explanation(asked, namespace, False, finding.cause, (finding,))
 
@@ -108,7 +108,7 @@ def _troubles(snapshot: Snapshot, namespace: str, kinds: Sequence[str] = ()) -> 
                 yield kind, _explanation(obj, verdict)
     for group in pod.alike(snapshot, pods):
         verdict = pod.judge(snapshot, group[0])
-        more = f"; {count(len(group) - 1, 'more pod')} like it" if group[1:] else ""
+        more = f"; {count(len(group) - 1, 'more pod')} with the same problem" if group[1:] else ""
         yield "Pod", _explanation(group[0], Verdict(verdict.summary + more, pod.of_group(snapshot, group)))
 
 
@@ -136,12 +136,12 @@ def _judge(snapshot: Snapshot, obj: JsonObject, above: tuple[str, ...] = ()) -> 
         return RULES[kind](snapshot, obj)
     if kind == "Namespace":
         inside = [told for _, told in _troubles(snapshot, meta.name(obj)) if told.namespace]
-        summary = f"{count(len(inside), 'object')} in it not well" if inside else "so is all that is in it"
+        summary = f"it contains {count(len(inside), 'unhealthy object')}" if inside else "all its objects are healthy"
         return Verdict(summary, [finding for told in inside for finding in told.findings])
     verdict = custom.judge(snapshot, obj)
     owned = snapshot.owned(obj) if "." in kind else []
     if below := _below(snapshot, obj, owned, above):
-        summary = "the trouble is in what it owns" if verdict.summary == custom.SILENT else verdict.summary
+        summary = "an object that it owns is unhealthy" if verdict.summary == custom.SILENT else verdict.summary
         return Verdict(summary, [*below, *(() if verdict.may_be_meant else verdict.findings)])
     return verdict
 

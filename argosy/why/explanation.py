@@ -48,7 +48,7 @@ def plain(text: str, max_chars: int = MAX_LINE_CHARS) -> str:
     if not text.isprintable():
         text = _COLOUR.sub("", text).rstrip().replace("\r\n", " ").replace("\n", " ").replace("\t", " ")
         text = "".join(each if each.isprintable() else ascii(each)[1:-1] for each in text[: max_chars + 1])
-    return text if len(text) <= max_chars else f"{text[:max_chars]} [cut]"
+    return text if len(text) <= max_chars else f"{text[:max_chars]} [truncated]"
 
 
 def _make_plain(data: object, *names: str) -> None:
@@ -81,7 +81,7 @@ class Finding:
 
     def lines(self, about: str = "") -> list[str]:
         """Format the finding as lines of text, omitting its subject if that equals `about`."""
-        more = f" and {self.alike} more like it" if self.alike else ""
+        more = f" and {self.alike} more" if self.alike else ""
         lines = [f"Cause: {self.cause}" if self.subject == about else f"Cause: {self.subject}{more}: {self.cause}"]
         lines += [f"  {line}" for line in self.evidence]
         if self.advice:
@@ -113,12 +113,12 @@ class Explanation:
 
     def __str__(self) -> str:
         where = f" in {self.namespace}" if self.namespace not in ("", "default") else ""
-        verdict = "is well" if self.is_well else "is not well" if self.findings else "could not be judged"
+        verdict = "is healthy" if self.is_well else "is unhealthy" if self.findings else "was not checked"
         lines = [line for finding in self.findings for line in finding.lines(self.subject)]
         if lines[:1] == [f"Cause: {self.summary}"]:
             del lines[0]
         if self.events:
-            lines += ["Last events:", *(f"  {event}" for event in self.events)]
+            lines += ["Recent events:", *(f"  {event}" for event in self.events)]
         lines += [f"Could not look up {gap}" for gap in self.gaps]
         head = f"{self.subject}{where} {verdict}{': ' if self.summary else ''}{self.summary}"
         return "\n".join([head, *(f"  {line}" for line in lines)])

@@ -94,7 +94,7 @@ async def unwell(
     found = await inquiry.run(lambda snapshot: diagnosis.unwell(snapshot, namespace, kinds))
     if inquiry.gaps:
         whole = named("Namespace", namespace) if namespace else "the cluster"
-        found.append(Explanation(whole, "", False, "something may be left out", gaps=inquiry.gap_lines()))
+        found.append(Explanation(whole, "", False, "the results may be incomplete", gaps=inquiry.gap_lines()))
     return found
 
 
@@ -209,12 +209,12 @@ class _Inquiry:
                 self._logs[key] = [line for line in await self._reader.log(key) if line.strip()]
         except (ApiError, TimeoutError) as error:
             if isinstance(error, TimeoutError):
-                self.gaps.setdefault("its node did not answer in time", []).append(f"the log of pod/{key.pod}")
+                self.gaps.setdefault("its node did not respond in time", []).append(f"the log of pod/{key.pod}")
             elif error.code not in (400, 404):  # These mean that the container has since been removed.
                 self._note(f"the log of pod/{key.pod}", error)
 
     def _note(self, what: str, error: ApiError | TimeoutError) -> None:
-        why = "no answer in time"
+        why = "the request timed out"
         if isinstance(error, ApiError):
-            why = "you are not allowed to" if error.code == 403 else error.message
+            why = "permission denied" if error.code == 403 else error.message
         self.gaps.setdefault(why, []).append(what)

@@ -98,7 +98,7 @@ class HttpsReader:
                     file.flush()
                     self._tls.load_cert_chain(file.name)
         except ssl.SSLError as error:
-            raise ValueError(f"the kubeconfig's certificates for {server} cannot be used: {error}") from None
+            raise ValueError(f"cannot use the kubeconfig's certificates for {server}: {error}") from None
 
     async def get_raw(self, path: str) -> JsonObject:
         return _decoded(await self._get(path, {}, _DISCOVERY))
@@ -136,12 +136,14 @@ class HttpsReader:
         if answer.status == 200:
             return answer.body
         said = _decoded(answer.body).get("message") if answer.body.startswith(b"{") else ""
-        raise errors.status_error(answer.status, "", str(said or f"{self._server} answers with {answer.status}"))
+        raise errors.status_error(
+            answer.status, "", str(said or f"{self._server} responded with status {answer.status}")
+        )
 
 
 def _path(*names: str) -> str:
     if {".", ".."} & set(names):
-        raise errors.status_error(404, "NotFound", "nothing can have such a name")
+        raise errors.status_error(404, "NotFound", "this is not a valid object name")
     return "".join(f"/{quote(name, safe='')}" for name in names)
 
 
@@ -151,5 +153,5 @@ def _decoded(body: bytes) -> JsonObject:
     except orjson.JSONDecodeError:
         found = None
     if not isinstance(found, dict):
-        raise errors.internal("the server's answer is not an object of the API")
+        raise errors.internal("the server's response is not an API object")
     return found

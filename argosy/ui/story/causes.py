@@ -40,7 +40,7 @@ def of_failure(past: Past, waits: Sequence[Wait], unwell_before: Collection[Trac
         suspects.reverts(past),
         suspects.unfollowed(past),
         _waiting(fresh, _SYMPTOMS),
-        _waiting(older, _CAUSES, "It was unwell before the test began."),
+        _waiting(older, _CAUSES, "It was already unhealthy before the test began."),
     )
     return found or _first(_waiting(waits, {Reason.IN_PROGRESS}))
 

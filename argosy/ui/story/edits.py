@@ -68,7 +68,7 @@ def summary(edits: Sequence[Edit]) -> str:
 
 def quoted(value: Any) -> str:
     if value is ABSENT:
-        return "nothing"
+        return "(unset)"
     is_word = isinstance(value, str) and value.isprintable() and value and " " not in value
     text: str = value if is_word else json.dumps(value, ensure_ascii=False)
     return text if len(text) <= MAX_VALUE_CHARS else f"{text[:MAX_VALUE_CHARS]}…"

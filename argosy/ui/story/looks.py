@@ -73,7 +73,7 @@ def _workload(obj: JsonObject, _tracks: Tracks) -> Look:
     if (conditions.get(obj, "Progressing") or {}).get("status") == "False":
         tone, word = "bad", "ready, stalled"
     elif conditions.is_true(obj, "ReplicaFailure"):
-        tone, word = "bad", "ready, pods refused"
+        tone, word = "bad", "ready, pods rejected"
     elif updated < present:
         tone, word = "busy", "ready, updating"
     elif not wanted and not present:

@@ -55,10 +55,10 @@ class Spans:
         if line["state"] == "running":
             self._end("processes", name, t)
         if line["state"] == "running" or before is None:
-            self._begin("processes", name, t, name=name, node=line.get("node", False), text="ended")
+            self._begin("processes", name, t, name=name, node=line.get("node", False), text="exited")
         if line["state"] == "running":
             return before
-        self._end("processes", name, t, text=f"ended: {line['exit']}" if line.get("exit") else "ended")
+        self._end("processes", name, t, text=f"exited: {line['exit']}" if line.get("exit") else "exited")
         return None
 
     def gap(self, since: float, t: float, line: Line) -> None:

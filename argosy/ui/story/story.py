@@ -123,7 +123,7 @@ class Story:
                 self._spans.fault(t, line)
             case "process":
                 if before := self._spans.process(t, line):
-                    self._part["restarts"].append({"t": t, "text": f"{line['name']} runs again ({before['text']})"})
+                    self._part["restarts"].append({"t": t, "text": f"{line['name']} restarted ({before['text']})"})
             case "gap":
                 self._spans.gap(max(0.0, line["since"] - self._about["began"]), t, line)
             case "usage":
@@ -199,7 +199,7 @@ class Story:
 
     def _compare(self, change: Change, before: Look, look: Look) -> None:
         if before and look.get("restarts", 0) > before.get("restarts", 0):
-            text = f"restart {look['restarts']} of a container"
+            text = f"container restart {look['restarts']}"
             self._part["restarts"].append({"t": change.t, "object": change.track.id, "text": text})
         if "node" in before:
             self._pods_on[before["node"]] -= 1

@@ -72,8 +72,11 @@ def refusals(past: Past, least: int = 1) -> Iterator[Suspect]:
     for same in _grouped(lasting, lambda each: (each["writer"], each["what"], each["code"])):
         last = same[-1]
         if len(same) >= (2 * REPEATED if last["usual"] else least) and not is_built_in(last["user"]):
-            title = f"The API refuses to let {last['writer']} {last['what']}"
-            text = f"It was refused {_times(len(same))} with {last['code']}, and never succeeded afterwards."
+            title = f"The API server rejects requests by {last['writer']} to {last['what']}"
+            text = (
+                f"The request was rejected {_times(len(same))} with status {last['code']} and never succeeded "
+                "afterwards."
+            )
             yield Suspect(title, text, last["object"], [Clue(last["t"], last["message"], last["object"])])
 
 
@@ -81,8 +84,10 @@ def fights(past: Past) -> Iterator[Suspect]:
     for undone in _undoings(past):
         if len(undone) >= REPEATED:
             (first, _), (second, edit) = undone[-1]
-            title = f"{first.writer} and {second.writer} fight over {edit.field}"
-            text = f"One undid the other's change {_times(len(undone))} in {second.t - undone[0][0][0].t:.1f} s."
+            title = f"{first.writer} and {second.writer} are fighting over {edit.field}"
+            text = (
+                f"They reverted each other's changes {_times(len(undone))} in {second.t - undone[0][0][0].t:.1f} s."
+            )
             writes = {change.t: _clue(change, edit) for pair in undone[-REPEATED:] for change, edit in pair}
             yield Suspect(title, text, second.track.id, list(writes.values()))
 
@@ -91,8 +96,8 @@ def reverts(past: Past) -> Iterator[Suspect]:
     for undone in _undoings(past):
         (first, _), (second, edit) = undone[-1]
         if len(undone) < REPEATED and not is_built_in(first.user):
-            title = f"{second.writer} undid what {first.writer} wrote to {edit.field}"
-            text = f"It was put back after {second.t - first.t:.2f} s."
+            title = f"{second.writer} reverted a change by {first.writer} to {edit.field}"
+            text = f"The change was reverted after {second.t - first.t:.2f} s."
             yield Suspect(title, text, second.track.id, [_clue(*each) for each in undone[-1]])
 
 
@@ -124,15 +129,17 @@ def churn(past: Past) -> Iterator[Suspect]:
         again = [(gone, made) for gone, made in pairwise(same) if (gone.op, made.op) == ("deleted", "created")]
         if len(again) >= REPEATED:
             gone, made = again[-1]
-            title = f"{made.track.kind} {_stem(made)} is deleted and created again and again"
+            title = f"{made.track.kind} {_stem(made)} is repeatedly deleted and recreated"
             text = f"{len(again)} times in {made.t - again[0][0].t:.1f} s."
-            clues = [Clue(each.t, f"{each.op} by {each.writer or 'nobody known'}", each.track.id) for each in same]
+            clues = [
+                Clue(each.t, f"{each.op} by {each.writer or 'an unknown client'}", each.track.id) for each in same
+            ]
             yield Suspect(title, text, gone.track.id, clues)
         elif len(same) >= LOOP_WRITES and not again and same[-1].op == "created" and not is_built_in(same[-1].user):
             last = same[-1]
             title = f"{last.writer} keeps creating {last.track.kind} {_stem(last)}"
             clues = [Clue(each.t, f"created {each.track.name}", each.track.id) for each in same]
-            yield Suspect(title, f"{len(same)} of them in {last.t - same[0].t:.1f} s.", last.track.id, clues)
+            yield Suspect(title, f"It created {len(same)} in {last.t - same[0].t:.1f} s.", last.track.id, clues)
 
 
 def _stem(change: Change) -> str:
@@ -174,14 +181,14 @@ def unfollowed(past: Past) -> Iterator[Suspect]:
         )
         if found := next(stale, None):
             edit, other, field = found
-            title = f"{other.track.kind} {other.track.name} did not follow a change of {track.kind} {track.name}"
+            title = f"{other.track.kind} {other.track.name} was not updated after {track.kind} {track.name} changed"
             text = f"Its {field} is still “{quoted(edit.old)}”, {past.t - change.t:.1f} s after the change."
             last = Clue(other.t, f"{other.writer} last wrote the {other.track.kind}", other.track.id)
             first = Clue(change.t, f"{change.writer} changed the {track.kind}: {edit}", track.id)
             yield Suspect(title, text, other.track.id, sorted([first, last]), "yaml")
         elif families[track][-1] is change:
             title = f"Nothing reacted when {track.kind} {track.name} was {change.op}"
-            text = f"Neither it nor anything that it owns was written in the {past.t - change.t:.1f} s afterwards."
+            text = f"Neither it nor any object that it owns changed in the next {past.t - change.t:.1f} s."
             clue = Clue(change.t, f"{change.writer}: {summary(change.edits) or change.op}")
             yield Suspect(title, text, track.id, [clue])
 
@@ -208,7 +215,11 @@ def faults(past: Past) -> Iterator[Suspect]:
         is_in_force = fault["until"] is None or fault["until"] >= past.t
         if is_in_force or past.t - fault["until"] <= RECENT_S:
             node = next(filter(None, (past.tracks.named("Node", "", name) for name in fault["targets"])), None)
-            text = "It was still in force." if is_in_force else f"It ended {past.t - fault['until']:.1f} s before."
+            text = (
+                ("The fault was still active.")
+                if is_in_force
+                else (f"The fault ended {past.t - fault['until']:.1f} s earlier.")
+            )
             clue = Clue(fault["t"], "the fault was injected")
             yield Suspect(f"Injected fault: {fault['text']}", text, node.id if node else None, [clue])
 

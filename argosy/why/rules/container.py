@@ -17,14 +17,14 @@ SETTLED_S: Final = 60.0
 """A container that restarted several times counts as crashing until it has run for this long."""
 _EXIT_CODES: Final = {
     0: "success",
-    1: "a general error",
-    2: "often wrong arguments",
+    1: "general error",
+    2: "often caused by invalid arguments",
     126: "the command is not executable",
     127: "command not found",
     134: "aborted, SIGABRT",
     137: "killed, SIGKILL",
     139: "segmentation fault, SIGSEGV",
-    143: "told to stop, SIGTERM",
+    143: "terminated, SIGTERM",
 }
 _SIGNALS: Final = {128 + each.value: each.name for each in signal.Signals if each.value < 32}
 _NO_CAPABILITY: Final = ("capset: ", "unable to apply caps")
@@ -99,23 +99,28 @@ class Container:
         message = str(ended.get("message") or "")
         if ended.get("reason") in _NOT_STARTED:
             said = _RUNTIME_PREAMBLE.sub("", message).removesuffix(": unknown")
-            advice = "correct its command, or use an image that has it"
+            advice = "fix its command, or use an image that contains the command"
             if any(words in message for words in _NO_CAPABILITY):
-                advice = "its node's machine lacks a capability that it adds: do without, or make it privileged"
+                advice = (
+                    "the node's host lacks a capability that the container adds: remove the capability, or "
+                    "make the container privileged"
+                )
             next_step = change(snapshot, pod, advice)
             return self.finding(Reason.CANNOT_START, "cannot be started", [said, state], next_step)
         if ended.get("reason") == "OOMKilled":
-            return self._out_of_memory([f"it ended with {exit_text(ended)}", state, *self._logs()])
+            return self._out_of_memory([f"it terminated with {exit_text(ended)}", state, *self._logs()])
         for probe in ("liveness", "startup"):
             if self._was_killed_by(probe, ended):
-                return self._probe(probe, f"is restarted because its {probe} probe fails")
-        evidence = [state, f"its last message: {message}" if message else "", *self._logs()]
+                return self._probe(probe, f"keeps restarting because its {probe} probe fails")
+        evidence = [state, f"termination message: {message}" if message else "", *self._logs()]
         if ended.get("exitCode", 0) == 0:
-            cause = "ends with exit code 0, but is expected to keep running"
-            next_step = change(snapshot, pod, "give it a command that keeps running, or make it a Job")
+            cause = "exits with code 0, but is expected to keep running"
+            next_step = change(snapshot, pod, "give it a long-running command, or use a Job")
             return self.finding(Reason.CRASH, cause, evidence, next_step)
         verb = "failed" if meta.spec(pod).get("restartPolicy") == "Never" else "crashes"
-        next_step = self._read_log() or change(snapshot, pod, "check its command, arguments and variables")
+        next_step = self._read_log() or change(
+            snapshot, pod, "check its command, arguments and environment variables"
+        )
         return self.finding(Reason.CRASH, f"{verb} with {exit_text(ended)}", evidence, next_step)
 
     def unready(self) -> Finding:
@@ -123,23 +128,26 @@ class Container:
         since = self.snapshot.age((state_of(self.status, "running") or {}).get("startedAt"))
         follow = "follow its log", about(self.snapshot, "logs", self.pod, "-c", self.name, "--follow")
         if self.runs_once:
-            evidence = [f"it has run for {since}, and the other containers wait for it", *self._logs()]
+            evidence = [
+                f"it has been running for {since}, and the other containers are waiting for it",
+                *self._logs(),
+            ]
             return self.finding(Reason.IN_PROGRESS, "has not finished", evidence, follow)
         probe = "startup" if self.spec.get("startupProbe") and not self.status.get("started") else "readiness"
         if self._failure(probe):
-            return self._probe(probe, f"runs, but its {probe} probe fails")
-        evidence = [f"it has run for {since}", self._probe_text(probe), *self._logs()]
-        cause = f"runs, but has not passed its {probe} probe yet"
+            return self._probe(probe, f"is running, but its {probe} probe fails")
+        evidence = [f"it has been running for {since}", self._probe_text(probe), *self._logs()]
+        cause = f"is running, but has not passed its {probe} probe yet"
         return self.finding(Reason.IN_PROGRESS, cause, evidence, follow)
 
     def _out_of_memory(self, evidence: list[str]) -> Finding:
         limit = ((self.spec.get("resources") or {}).get("limits") or {}).get("memory")
         if not limit:
             next_step = change(self.snapshot, self.pod, "request the memory that it needs")
-            cause = "was killed: its pod or its node ran out of memory"
+            cause = "was killed because its pod or its node ran out of memory"
             return self.finding(Reason.OUT_OF_MEMORY, cause, evidence, next_step)
         more = f"--limits=memory={quantity.add(limit, limit)}"
-        next_step = change(self.snapshot, self.pod, "raise the limit", "set resources", "-c", self.name, more)
+        next_step = change(self.snapshot, self.pod, "raise the memory limit", "set resources", "-c", self.name, more)
         cause = f"was killed for using more memory than its limit of {limit}"
         return self.finding(Reason.OUT_OF_MEMORY, cause, evidence, next_step)
 
@@ -165,13 +173,13 @@ class Container:
 
     def _probe(self, probe: str, cause: str) -> Finding:
         evidence = [self._probe_text(probe), self._failure(probe), f"state: {self.state()}", *self._logs()]
-        next_step = change(self.snapshot, self.pod, f"unless the program is at fault, correct its {probe}Probe")
+        next_step = change(self.snapshot, self.pod, f"fix the application, or its {probe}Probe if the probe is wrong")
         return self.finding(Reason.PROBE, cause, evidence, next_step)
 
     def _probe_text(self, probe: str) -> str:
         spec = self.spec.get(f"{probe}Probe") or {}
         if http := spec.get("httpGet"):
-            return f"the probe asks for {http.get('path', '/')} on port {http.get('port')}"
+            return f"the probe requests {http.get('path', '/')} on port {http.get('port')}"
         if socket := spec.get("tcpSocket") or spec.get("grpc"):
             return f"the probe connects to port {socket.get('port')}"
         # Arguments may hold a password.
@@ -183,7 +191,7 @@ class Container:
         if self._logs() == [_NO_LOG]:
             return None
         flags = ["--previous"] if state_of(self.status, "terminated") is None else []
-        return "read its whole log", about(self.snapshot, "logs", self.pod, "-c", self.name, *flags)
+        return "read its full log", about(self.snapshot, "logs", self.pod, "-c", self.name, *flags)
 
     def _logs(self) -> list[str]:
         """Return the log tails of the current and previous runs, or just one if they are identical."""

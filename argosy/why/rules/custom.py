@@ -31,7 +31,7 @@ _BAD: Final = (
     "Unavailable",
 )
 """The suffixes of condition types that should not be True."""
-SILENT: Final = "it exists, and reports no trouble"
+SILENT: Final = "it exists and reports no problems"
 _BAD_PHASES: Final = ("failed", "error", "degraded", "lost")
 
 
@@ -51,20 +51,18 @@ def judge(snapshot: Snapshot, obj: JsonObject) -> Verdict:
     for each in filter(_is_wrong, conditions):
         cause = f"{each.get('type')} is {each.get('status')}" + (f": {each['reason']}" if each.get("reason") else "")
         evidence = (str(each.get("message") or ""),)
-        found.append(Finding(Reason.CONDITION, subject(obj), cause, evidence, "see all that it reports", describe))
+        found.append(Finding(Reason.CONDITION, subject(obj), cause, evidence, "see its full status", describe))
     phase = str(status.get("phase") or "")
     if phase.lower() in _BAD_PHASES and not found:
         evidence = (str(status.get("message") or ""),)
         found.append(
-            Finding(
-                Reason.FAILED, subject(obj), f"its phase is {phase}", evidence, "see all that it reports", describe
-            )
+            Finding(Reason.FAILED, subject(obj), f"its phase is {phase}", evidence, "see its full status", describe)
         )
     seen = [each.get("observedGeneration") for each in (status, *conditions)]
     newest = max((each for each in seen if isinstance(each, int)), default=None)
     if newest is not None and newest < meta.generation(obj):
-        evidence = (f"its generation is {meta.generation(obj)}, its status is of generation {newest}",)
-        next_step = "see whether its controller runs", snapshot.why("", "-A")
+        evidence = (f"its generation is {meta.generation(obj)}, but its observedGeneration is {newest}",)
+        next_step = "check that its controller is running", snapshot.why("", "-A")
         cause = "its controller has not acted on its last change"
         found.append(Finding(Reason.NO_CONTROLLER, subject(obj), cause, evidence, *next_step))
     summary = listed(f"{each.get('type')}={each.get('status')}" for each in conditions) if conditions else phase
@@ -82,9 +80,9 @@ def _without_status(snapshot: Snapshot, obj: JsonObject) -> Verdict:
         cause = f"its last event is a warning: {events[-1].get('reason')}"
         return Verdict("it has no status", [Finding(Reason.CONDITION, subject(obj), cause, evidence, *next_step)])
     if not _ought_to_have_status(snapshot, obj):
-        return Verdict("it exists, and its kind has no status to judge it by")
+        return Verdict("it exists, and its kind has no status to check")
     evidence = (f"it was created {snapshot.age(meta.metadata(obj).get('creationTimestamp'))} ago",)
-    next_step = "see whether its controller runs", snapshot.why("", "-A")
+    next_step = "check that its controller is running", snapshot.why("", "-A")
     unseen = Finding(Reason.NO_CONTROLLER, subject(obj), "no controller has written its status", evidence, *next_step)
     return Verdict("it has no status", [unseen], may_be_meant=True)
 

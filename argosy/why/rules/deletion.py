@@ -32,7 +32,7 @@ def is_in_time(snapshot: Snapshot, obj: JsonObject) -> bool:
 
 def summary(snapshot: Snapshot, obj: JsonObject) -> str:
     since = snapshot.age(meta.metadata(obj).get("deletionTimestamp"))
-    return f"it was deleted {since} ago and is still there"
+    return f"it was deleted {since} ago but still exists"
 
 
 def awaited(snapshot: Snapshot, obj: JsonObject) -> list[JsonObject]:
@@ -62,7 +62,7 @@ def _stuck_on_node(snapshot: Snapshot, pod: JsonObject) -> Finding | None:
         return Finding(Reason.NODE, subject(pod), f"the kubelet on {node} cannot terminate it", said, *next_step)
     if meta.finalizers(pod) or snapshot.now < seconds(metadata["deletionTimestamp"]) + OVERDUE_S:
         return None
-    cause = f"its grace period is over, but the kubelet on {node} has not confirmed that it has stopped"
+    cause = f"its grace period has expired, but the kubelet on {node} has not confirmed that it has stopped"
     return Finding(Reason.NODE, subject(pod), cause, (), *next_step)
 
 
@@ -73,23 +73,31 @@ def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
     if storage.PVC_PROTECTION in held:
         by_claim = snapshot.index("Pod", meta.namespace(obj), storage.pod_claim_names)
         if users := by_claim.get(meta.name(obj)):
-            next_step = "it goes when its pods have gone", about(snapshot, "delete", users[0])
+            next_step = "delete the pods that use it, and it will be removed", about(snapshot, "delete", users[0])
             cause = f"it is still used by {listed(map(subject, users))}"
             return [
                 Finding(Reason.FINALIZER, subject(obj), cause, (f"finalizer {storage.PVC_PROTECTION}",), *next_step)
             ]
     if storage.PV_PROTECTION in held and (ref := meta.spec(obj).get("claimRef")):
         command = snapshot.kubectl(ref.get("namespace", ""), "delete", f"pvc/{ref.get('name')}")
-        cause = f"it is still bound to the claim {ref.get('namespace')}/{ref.get('name')}"
+        cause = f"it is still bound to PVC {ref.get('namespace')}/{ref.get('name')}"
         return [
             Finding(
-                Reason.FINALIZER, subject(obj), cause, (), "it goes with its claim, and so does its data", command
+                Reason.FINALIZER,
+                subject(obj),
+                cause,
+                (),
+                "delete the PVC, which also removes the volume and its data",
+                command,
             )
         ]
     if storage.VAC_PROTECTION in held:
         everything = [*snapshot.all("PersistentVolumeClaim"), *snapshot.all("PersistentVolume")]
         if users := [each for each in everything if meta.name(obj) in storage.attributes_classes(each)]:
-            next_step = "give their claims another class", snapshot.kubectl("", "get", "pvc", "--all-namespaces")
+            next_step = (
+                ("move their PVCs to another VolumeAttributesClass"),
+                snapshot.kubectl("", "get", "pvc", "--all-namespaces"),
+            )
             cause = f"it is still used by {listed(map(subject, users))}"
             return [Finding(Reason.FINALIZER, subject(obj), cause, (), *next_step)]
     if (copying := volume_snapshot.held(snapshot, obj)) is not None:
@@ -97,26 +105,35 @@ def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
     is_stopping = kind_of(obj) == "Pod" and meta.status(obj).get("phase") == "Running"
     if is_stopping and is_in_time(snapshot, obj):
         grace_s = meta.metadata(obj).get("deletionGracePeriodSeconds")
-        evidence = (f"they have {grace_s}s to end after SIGTERM, and are killed then",)
+        evidence = (f"they have {grace_s}s to exit after SIGTERM before they are killed",)
         return [Finding(Reason.IN_PROGRESS, subject(obj), "its containers are being stopped", evidence, *wait)]
     if kind_of(obj) == "Pod" and not held and (events := snapshot.events(obj, "FailedUnMount")):
         said_last = (str(events[-1].get("message") or ""),)
-        next_step = "see to the driver's pod on its node", snapshot.kubectl("", "get", "csinodes")
+        next_step = "check the CSI driver's pod on its node", snapshot.kubectl("", "get", "csinodes")
         return [Finding(Reason.STORAGE, subject(obj), "a volume cannot be unmounted", said_last, *next_step)]
     if kind_of(obj) == "Pod" and (stuck := _stuck_on_node(snapshot, obj)):
         return [stuck]
     if others := [each for each in held if each not in (_DEPENDENTS, _DEFINITION)]:
         rest = [each for each in held if each != others[0]]
-        advice = "start the controller that owns it, or remove it and so skip that clean-up"
+        advice = "start the controller that owns the finalizer, or remove the finalizer to skip its cleanup"
         command = merge_patch(snapshot, obj, {"metadata": {"finalizers": rest or None}})
-        evidence = (f"then there is {listed(others[1:])}" if others[1:] else "",)
+        evidence = (f"other finalizers: {listed(others[1:])}" if others[1:] else "",)
         return [
-            Finding(Reason.FINALIZER, subject(obj), f"the finalizer {others[0]} holds it", evidence, advice, command)
+            Finding(
+                Reason.FINALIZER,
+                subject(obj),
+                f"finalizer {others[0]} blocks its deletion",
+                evidence,
+                advice,
+                command,
+            )
         ]
     reports = meta.status(obj).get("conditions") if kind_of(obj) == "Namespace" else None
     said = [each for each in reports or () if each.get("status") == "True"]
     messages = tuple(str(each.get("message") or "") for each in said)
     if any("Failure" in each["type"] for each in said):
-        next_step = "see which API does not answer", snapshot.kubectl("", "get", "apiservices")
-        return [Finding(Reason.FINALIZER, subject(obj), "not all that is in it can be deleted", messages, *next_step)]
+        next_step = "check which API is unavailable", snapshot.kubectl("", "get", "apiservices")
+        return [
+            Finding(Reason.FINALIZER, subject(obj), "some of its objects cannot be deleted", messages, *next_step)
+        ]
     return [Finding(Reason.IN_PROGRESS, subject(obj), "it is being cleaned up", messages, *wait)]

@@ -40,7 +40,7 @@ def of_pod(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
         if entry.claim is None:
             found += _not_made(snapshot, pod, entry)
         elif claim is not None and meta.is_deleting(claim):
-            next_step = "make the claim anew once its other pods are gone", about(snapshot, "describe", claim)
+            next_step = "recreate the ResourceClaim once its other pods are gone", about(snapshot, "describe", claim)
             cause = f"its ResourceClaim {entry.claim} is being deleted"
             found.append(Finding(Reason.MISSING, subject(pod), cause, (), *next_step))
         elif claim is not None:
@@ -57,7 +57,7 @@ def of_pod(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
 def _absent(snapshot: Snapshot, obj: JsonObject, kind: str, name: str) -> Finding:
     space = "" if kind == "DeviceClass" else meta.namespace(obj)
     evidence = (hint(name, snapshot.names(kind, space)),)
-    next_step = "create it, or correct the name", snapshot.kubectl(space, "get", kind.lower())
+    next_step = "create it, or fix the name", snapshot.kubectl(space, "get", kind.lower())
     return Finding(Reason.MISSING, subject(obj), f"its {kind} {name} does not exist", evidence, *next_step)
 
 
@@ -66,20 +66,20 @@ def _not_made(snapshot: Snapshot, pod: JsonObject, entry: claims.Entry) -> Itera
         yield _absent(snapshot, pod, "ResourceClaimTemplate", entry.template)
     elif said := last_message(snapshot, pod, "FailedResourceClaimCreation"):
         reason = Reason.QUOTA if "quota" in said else Reason.REFUSED
-        next_step = "correct what the message names", about(snapshot, "describe", pod)
-        yield Finding(reason, subject(pod), f"its claim {entry.name} cannot be created", (said,), *next_step)
+        next_step = "fix the error above", about(snapshot, "describe", pod)
+        yield Finding(reason, subject(pod), f"its ResourceClaim {entry.name} cannot be created", (said,), *next_step)
 
 
 def judge(snapshot: Snapshot, claim: JsonObject) -> Verdict:
     if claims.allocation(claim) is None:
         found = _unallocated(snapshot, claim, claim)
-        return Verdict("pending", found) if found else Verdict("pending until a pod that uses it gets a node")
+        return Verdict("pending", found) if found else Verdict("pending until a pod that uses it is scheduled")
     results = claims.results(claims.allocation(claim))
     summary = f"it has {listed('/'.join(device_id(result)) for result in results) or 'no devices'}"
     if awaited := allocation.awaited_conditions(claim):
         drivers = listed(dict.fromkeys(result["driver"] for result in results if result.get("bindingConditions")))
         evidence = (allocation.binding_failure(claim), f"{drivers} has not reported {listed(awaited)}")
-        next_step = "if this lasts, look at that driver", about(snapshot, "describe", claim)
+        next_step = "if this persists, check that driver", about(snapshot, "describe", claim)
         cause = "its devices are not attached yet"
         return Verdict(summary, [Finding(Reason.UNSCHEDULABLE, subject(claim), cause, evidence, *next_step)])
     return Verdict(summary)
@@ -115,16 +115,16 @@ def _unallocated(snapshot: Snapshot, claim: JsonObject, owner: JsonObject) -> li
         if not views or fits:
             return []
     except requests.AllocationError as error:
-        next_step = anew(snapshot, owner, "correct what the message names")
+        next_step = anew(snapshot, owner, "fix the error above")
         return [Finding(Reason.UNSCHEDULABLE, subject(owner), "it cannot be allocated", (str(error),), *next_step)]
     except (allocator.TooManySteps, ImportError):
         return []
-    advice = "ask for less, or free devices; see which there are, and who has them"
+    advice = "request fewer devices, or free some; list the devices and the claims that hold them"
     command = snapshot.kubectl("", "get", "resourceslices,resourceclaims", "-A")
     evidence = snapshot.cached(
         ("device evidence", repr(meta.spec(claim))), lambda: tuple(_evidence(claim, options, views, cluster))
     )
-    cause = "no node has the devices that it asks for"
+    cause = "no node has the devices that it requests"
     return [Finding(Reason.UNSCHEDULABLE, subject(owner), cause, evidence, advice, command)]
 
 
@@ -132,7 +132,7 @@ def _evidence(
     claim: JsonObject, options: Sequence[requests.Option], views: Sequence[Sequence[Pool]], cluster: requests.Cluster
 ) -> Iterator[str]:
     if not any(views):
-        yield "no ResourceSlice offers a device to any node: is the driver running?"
+        yield "no ResourceSlice publishes a device for any node: is the driver running?"
         return
     for pool in {pool.id: pool for view in views for pool in view if pool.state}.values():
         yield f"the pool {'/'.join(pool.id)} is {pool.state}: {pool.detail}"
@@ -147,12 +147,12 @@ def _evidence(
             most = max(most, sum(state == FREE for state in own.values()))
         counted = ", ".join(f"{number} {state}" for state, number in Counter(states.values()).most_common())
         wanted = "all" if option.wants_all else option.spec.get("count") or 1
-        line = f"request {option.name} wants {wanted} of the class {option.class_name}; "
-        line += f"of {count(len(states), 'device')}: {counted}" if states else "there is no device"
+        line = f"request {option.name} needs {wanted} of class {option.class_name}; "
+        line += f"of {count(len(states), 'device')}: {counted}" if states else "there are no devices"
         yield line + (f"; at most {most} on one node" if most else "")
     for constraint in requests.wishes(claim).get("constraints") or ():
         same, distinct = constraint.get("matchAttribute"), constraint.get("distinctAttribute")
-        yield f"its devices must {'agree' if same else 'differ'} in {same or distinct}"
+        yield f"its devices must have {'the same' if same else 'distinct values of'} {same or distinct}"
 
 
 def _state(candidate: requests.Candidate, option: requests.Option, usage: Usage) -> str:

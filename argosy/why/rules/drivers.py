@@ -51,8 +51,8 @@ def _unregistered(snapshot: Snapshot, pod: JsonObject, name: str, driver: str) -
     if driver in names or not snapshot.knows("CSINode", "", where):
         return None
     cause = f"its volume {name} needs the CSI driver {driver}, which is not registered on {where}"
-    evidence = (f"registered there: {listed(names) or 'none'}",)
-    advice = "install the driver, or see why its pod does not run on that node"
+    evidence = (f"drivers registered on that node: {listed(names) or 'none'}",)
+    advice = "install the driver, or check why its pod is not running on that node"
     return Finding(Reason.STORAGE, subject(pod), cause, evidence, advice, _all_pods(snapshot))
 
 
@@ -79,28 +79,35 @@ def _with_attacher(snapshot: Snapshot, pod: JsonObject, cause: str, attachment: 
     driver = meta.spec(attachment).get("attacher")
     error = meta.status(attachment).get("detachError" if meta.is_deleting(attachment) else "attachError")
     if error:
-        next_step = "correct what the message names", about(snapshot, "describe", attachment)
+        next_step = "fix the error above", about(snapshot, "describe", attachment)
         return Finding(Reason.STORAGE, subject(pod), cause, (f"{driver}: {error.get('message')}",), *next_step)
     asked = meta.metadata(attachment).get("deletionTimestamp") or meta.metadata(attachment).get("creationTimestamp")
-    evidence = (f"the attacher of {driver} was asked {snapshot.age(asked)} ago, and has not answered",)
-    advice = "see whether that attacher runs; a driver without one needs attachRequired: false in its CSIDriver"
+    evidence = (f"the attacher of {driver} has not responded to a request made {snapshot.age(asked)} ago",)
+    advice = "check that the attacher is running; a driver without one needs attachRequired: false in its CSIDriver"
     return Finding(Reason.STORAGE, subject(pod), cause, evidence, advice, _all_pods(snapshot))
 
 
 def _taken(snapshot: Snapshot, pod: JsonObject, name: str, volume: JsonObject, attachment: JsonObject) -> Finding:
     other = meta.spec(attachment)["nodeName"]
-    cause = f"its volume {name} is attached to {other}, and can be on one node only"
+    cause = f"its volume {name} is attached to {other} and can be attached to only one node"
     if meta.is_deleting(attachment):
         return _with_attacher(snapshot, pod, cause, attachment)
     if node.is_lost(snapshot, other):
-        evidence = (f"{other} is lost; it keeps a volume for six minutes after its pods are gone",)
+        evidence = (f"{other} is down; a volume stays attached for six minutes after its pods are gone",)
         command = snapshot.kubectl("", "taint", "node", other, f"{OUT_OF_SERVICE}=nodeshutdown:NoExecute")
-        return Finding(Reason.STORAGE, subject(pod), cause, evidence, "if that node is really off, say so", command)
+        return Finding(
+            Reason.STORAGE,
+            subject(pod),
+            cause,
+            evidence,
+            "if that node is really powered off, mark it out of service",
+            command,
+        )
     users = [each for each in snapshot.pods_on(other) if storage.volume_claim(volume) in storage.pod_claim_keys(each)]
     if not users:
         next_step = "wait for it", about(snapshot, "wait", attachment, "--for=delete")
         return Finding(Reason.IN_PROGRESS, subject(pod), cause, (f"{other} has not unmounted it yet",), *next_step)
-    advice = "stop that pod first; a Deployment with such a volume needs the strategy Recreate"
+    advice = "stop that pod first; a Deployment with such a volume needs the Recreate strategy"
     evidence = (f"it is used there by {listed(map(subject, users))}",)
     return Finding(Reason.STORAGE, subject(pod), cause, evidence, advice, about(snapshot, "delete", users[0]))
 
@@ -123,46 +130,54 @@ def _said(claim: JsonObject, *types: str) -> str:
 
 def _growth(snapshot: Snapshot, claim: JsonObject) -> Finding:
     status, asked = meta.status(claim), meta.spec(claim)["resources"]["requests"]["storage"]
-    sizes = f"it asks for {asked} and has {(status.get('capacity') or {}).get('storage')}"
+    sizes = f"it requests {asked} and has {(status.get('capacity') or {}).get('storage')}"
     state = storage.growth_state(claim)
     error = _said(claim, "ControllerResizeError", "NodeResizeError")
     if state == "ControllerResizeInfeasible":
         smaller = merge_patch(snapshot, claim, {"spec": {"resources": {"requests": {"storage": "SIZE"}}}})
-        next_step = "ask for less, but for more than it has", smaller
-        return Finding(Reason.STORAGE, subject(claim), "its volume cannot grow that much", (sizes, error), *next_step)
+        next_step = "request a smaller size that is still above its current capacity", smaller
+        return Finding(
+            Reason.STORAGE, subject(claim), "its volume cannot be expanded to that size", (sizes, error), *next_step
+        )
     if conditions.is_true(claim, "FileSystemResizePending") and not error:
         is_used = meta.name(claim) in snapshot.index("Pod", meta.namespace(claim), storage.pod_claim_names)
-        advice = "wait for its pod's node to do that" if is_used else "start a pod that uses it: its node does that"
-        cause = "its volume has grown, and its file system has not yet"
+        advice = (
+            ("wait for the kubelet to resize the file system")
+            if is_used
+            else ("start a pod that uses it, so that the kubelet resizes the file system")
+        )
+        cause = "its volume has been expanded, but its file system has not been resized yet"
         return Finding(
             Reason.IN_PROGRESS, subject(claim), cause, (sizes,), advice, about(snapshot, "get", claim, "-w")
         )
     if error:
-        next_step = "correct what the message names", about(snapshot, "describe", claim)
-        return Finding(Reason.STORAGE, subject(claim), "its volume fails to grow", (sizes, error), *next_step)
+        next_step = "fix the error above", about(snapshot, "describe", claim)
+        return Finding(Reason.STORAGE, subject(claim), "expanding its volume failed", (sizes, error), *next_step)
     if state or conditions.is_true(claim, "Resizing"):
         next_step = "wait for it", about(snapshot, "get", claim, "-w")
-        return Finding(Reason.IN_PROGRESS, subject(claim), "its volume is growing", (sizes,), *next_step)
-    next_step = "see whether the resizer of its driver runs", _all_pods(snapshot)
-    return Finding(Reason.STORAGE, subject(claim), "nothing has begun to make its volume grow", (sizes,), *next_step)
+        return Finding(Reason.IN_PROGRESS, subject(claim), "its volume is being expanded", (sizes,), *next_step)
+    next_step = "check that its driver's resizer is running", _all_pods(snapshot)
+    return Finding(
+        Reason.STORAGE, subject(claim), "the expansion of its volume has not started", (sizes,), *next_step
+    )
 
 
 def _modification(snapshot: Snapshot, claim: JsonObject, wanted: str) -> Finding:
     kind = "VolumeAttributesClass"
     if snapshot.lacks(kind, "", wanted):
-        next_step = "create it, or correct volumeAttributesClassName", snapshot.kubectl("", "get", "vac")
+        next_step = "create it, or fix volumeAttributesClassName", snapshot.kubectl("", "get", "vac")
         cause = f"its {kind} {wanted} does not exist"
         return Finding(Reason.MISSING, subject(claim), cause, (hint(wanted, snapshot.names(kind)),), *next_step)
-    cause = f"its volume has not been changed to the {kind} {wanted}"
+    cause = f"its volume has not been modified to match {kind} {wanted}"
     if error := _said(claim, "ModifyVolumeError"):
-        next_step = "choose a class that the driver takes", about(snapshot, "edit", claim)
+        next_step = "choose a class that the driver supports", about(snapshot, "edit", claim)
         return Finding(Reason.STORAGE, subject(claim), cause, (error,), *next_step)
     if meta.status(claim).get("modifyVolumeStatus"):
         return Finding(
             Reason.IN_PROGRESS, subject(claim), cause, (), "wait for it", about(snapshot, "get", claim, "-w")
         )
-    next_step = "see whether the resizer of its driver runs", _all_pods(snapshot)
-    return Finding(Reason.STORAGE, subject(claim), cause, ("nothing has begun to change it",), *next_step)
+    next_step = "check that its driver's resizer is running", _all_pods(snapshot)
+    return Finding(Reason.STORAGE, subject(claim), cause, ("the modification has not started",), *next_step)
 
 
 def of_populated(snapshot: Snapshot, claim: JsonObject) -> Finding | None:
@@ -173,13 +188,13 @@ def of_populated(snapshot: Snapshot, claim: JsonObject) -> Finding | None:
         return None
     kind = kind_name(f"{group}/v1", source.get("kind", ""))
     if snapshot.lacks(kind, namespace, name):
-        cause = f"it is to be filled from {named(kind, name)}, which does not exist"
+        cause = f"its data source {named(kind, name)} does not exist"
         evidence = (hint(name, snapshot.names(kind, namespace)),)
-        next_step = anew(snapshot, claim, "create that, or else correct dataSourceRef")
+        next_step = anew(snapshot, claim, "create the data source, or fix dataSourceRef")
         return Finding(Reason.MISSING, subject(claim), cause, evidence, *next_step)
     storage_class = snapshot.get("StorageClass", "", storage.claim_class(claim)) or {}
     if storage.waits_for_consumer(storage_class) and not storage.selected_node(claim):
         return None
-    cause = f"no populator has filled it from {named(kind, name)} yet"
-    advice = f"see whether a populator for {source.get('kind')} runs: provisioners leave such claims alone"
+    cause = f"no volume populator has populated it from {named(kind, name)} yet"
+    advice = f"check that a populator for {source.get('kind')} is running; provisioners ignore such PVCs"
     return Finding(Reason.STORAGE, subject(claim), cause, (), advice, _all_pods(snapshot))

@@ -43,8 +43,8 @@ def finding(container: Container) -> Finding:
     said = said.rpartition("ErrImagePull: ")[2].rpartition(f'{image}": ')[2]
     evidence = [f"state: {container.state()}", said]
     if reason == "InvalidImageName":
-        next_step = _set_image(container, "correct it; names of images are in lower case", "IMAGE")
-        return container.finding(Reason.IMAGE, f"names an invalid image: {image}", evidence, next_step)
+        next_step = _set_image(container, "fix the image name, which must be lower case", "IMAGE")
+        return container.finding(Reason.IMAGE, f"has an invalid image name: {image}", evidence, next_step)
     cause = f"cannot pull its image {image}"
     if reason == "ErrImageNeverPull":
         cause, evidence = f"needs the image {image}, which is not on its node", evidence[:1]
@@ -65,12 +65,15 @@ def finding(container: Container) -> Finding:
         command = snapshot.kubectl(
             meta.namespace(pod), *words, "--docker-username=USER", "--docker-password=PASSWORD"
         )
-        next_step = "check the image's name; a private one needs a Secret that imagePullSecrets names", command
+        next_step = "check the image name; a private image needs a Secret that is listed in imagePullSecrets", command
     elif image.startswith("localhost:") and reason != "ErrImageNeverPull":
-        next_step = "see that this machine's registry runs, and push the image", f"docker push {shlex.quote(image)}"
+        next_step = (
+            ("check that the local registry is running, and push the image"),
+            f"docker push {shlex.quote(image)}",
+        )
     elif near := _meant(tagged, there):
         evidence.append(f"the node has {near}")
-        next_step = _set_image(container, "if that was meant, use it", near)
+        next_step = _set_image(container, "if you meant that one, use it", near)
     else:
         command = f"docker save {shlex.quote(image)} | {snapshot.argosy('image', 'load', '-')}"
         next_step = "check the name and the tag; if you built the image yourself, load it", command

@@ -48,20 +48,28 @@ def _unserved(snapshot: Snapshot, ingress: JsonObject) -> Finding:
     name, class_, names = _class_name(ingress), _class(snapshot, ingress), snapshot.names("IngressClass")
     if class_ is not None or not snapshot.knows("IngressClass"):
         controller = meta.spec(class_ or {}).get("controller")
-        evidence = (f"its class {meta.name(class_)} is for the controller {controller}" if class_ else "",)
-        next_step = "run that controller, or use another class", snapshot.kubectl("", "get", "ingressclasses")
+        evidence = (f"its IngressClass {meta.name(class_)} belongs to controller {controller}" if class_ else "",)
+        next_step = "run that controller, or use another IngressClass", snapshot.kubectl("", "get", "ingressclasses")
         if controller == _OWN_CONTROLLER:
-            next_step = "if this lasts, see whether the ingress runs", snapshot.argosy("status")
-        return Finding(Reason.NO_CONTROLLER, subject(ingress), "no controller has taken it up", evidence, *next_step)
+            next_step = "if this persists, check that the ingress controller is running", snapshot.argosy("status")
+        return Finding(
+            Reason.NO_CONTROLLER, subject(ingress), "no ingress controller is serving it", evidence, *next_step
+        )
     if not names:
         cause, next_step = (
             "the cluster has no ingress controller",
-            ("add one", snapshot.argosy("addons", "add", "ingress")),
+            ("install one", snapshot.argosy("addons", "add", "ingress")),
         )
         return Finding(Reason.NO_CONTROLLER, subject(ingress), cause, ("there is no IngressClass",), *next_step)
-    cause = f"its IngressClass {name} does not exist" if name else "it names no class, and none is the default"
+    cause = (
+        f"its IngressClass {name} does not exist"
+        if name
+        else ("it specifies no IngressClass, and there is no default one")
+    )
     command = merge_patch(snapshot, ingress, {"spec": {"ingressClassName": nearest(name, names) or names[0]}})
-    return Finding(Reason.MISSING, subject(ingress), cause, (hint(name, names),), "name a class that exists", command)
+    return Finding(
+        Reason.MISSING, subject(ingress), cause, (hint(name, names),), "use an existing IngressClass", command
+    )
 
 
 def _backends(ingress: JsonObject) -> dict[str, JsonObject]:
@@ -78,9 +86,9 @@ def _of_backend(snapshot: Snapshot, ingress: JsonObject, path: str, backend: Jso
     namespace, name = meta.namespace(ingress), backend.get("name", "")
     if snapshot.lacks("Service", namespace, name):
         names = snapshot.names("Service", namespace)
-        next_step = "create it, or name another", snapshot.kubectl(namespace, "get", "services")
+        next_step = "create it, or use another Service", snapshot.kubectl(namespace, "get", "services")
         if near := nearest(name, names):
-            next_step = "if that was meant, use it", replacement(snapshot, ingress, f"{path}/name", near)
+            next_step = "if you meant that one, use it", replacement(snapshot, ingress, f"{path}/name", near)
         cause = f"its Service {name} does not exist"
         return [Finding(Reason.MISSING, subject(ingress), cause, (hint(name, names),), *next_step)]
     service = snapshot.get("Service", namespace, name)
@@ -95,8 +103,10 @@ def _of_backend(snapshot: Snapshot, ingress: JsonObject, path: str, backend: Jso
     if port is None and ports:
         there = [f"{each['port']} ({each['name']})" if each.get("name") else each["port"] for each in ports]
         command = replacement(snapshot, ingress, f"{path}/port", {"number": ports[0]["port"]})
-        cause, advice = f"its Service {name} has no port {asked}", "name the Service's port, not the pod's"
-        found.append(Finding(Reason.PORT, subject(ingress), cause, (f"it has {listed(there)}",), advice, command))
+        cause, advice = f"its Service {name} has no port {asked}", "use the Service's port, not the pod's"
+        found.append(
+            Finding(Reason.PORT, subject(ingress), cause, (f"the Service's ports: {listed(there)}",), advice, command)
+        )
     pod = next(filter(pod_rules.is_ready, service_rules.pods_of(snapshot, service)), None)
     is_ours = meta.spec(_class(snapshot, ingress) or {}).get("controller") == _OWN_CONTROLLER
     if (
@@ -113,7 +123,7 @@ def _certificates(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
     namespace, found = meta.namespace(ingress), []
     for entry in meta.spec(ingress).get("tls") or ():
         name = entry.get("secretName", "")
-        evidence = f"clients of {listed(entry.get('hosts') or ['it'])} get a certificate that they do not trust"
+        evidence = f"clients of {listed(entry.get('hosts') or ['this Ingress'])} get an untrusted certificate"
         if snapshot.lacks("Secret", namespace, name):
             near = nearest(name, snapshot.names("Secret", namespace))
             command = snapshot.kubectl(
@@ -136,7 +146,7 @@ def _certificates(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
             and not {"tls.crt", "tls.key"} <= set(keys)
         ):
             next_step = (
-                "delete it, and make it with `kubectl create secret tls`",
+                "delete the Secret, and recreate it with `kubectl create secret tls`",
                 snapshot.kubectl(namespace, "delete", f"secret/{name}"),
             )
             cause = f"its TLS Secret {name} lacks tls.crt or tls.key"
@@ -156,7 +166,9 @@ def _rejections(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
         if seconds(event_time(each)) >= changed_s
     ]
     evidence = tuple(each for each in said if not each.startswith(_SEEN_HERE))[-3:]
-    next_step = "correct what it names", about(snapshot, "edit", ingress)
+    next_step = "fix the errors above", about(snapshot, "edit", ingress)
     return [
-        Finding(Reason.REFUSED, subject(ingress), "its controller rejects some of it", evidence, *next_step)
+        Finding(
+            Reason.REFUSED, subject(ingress), "its controller rejects part of its configuration", evidence, *next_step
+        )
     ] * bool(evidence)

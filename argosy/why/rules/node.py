@@ -14,9 +14,9 @@ from argosy.why.rules.phrases import Verdict, count, last_message, named, subjec
 from argosy.why.snapshot import Snapshot, event_time
 
 _PRESSURES: Final = {
-    "MemoryPressure": "it is short of memory",
-    "DiskPressure": "it is short of disk space",
-    "PIDPressure": "it is short of process ids",
+    "MemoryPressure": "it is low on memory",
+    "DiskPressure": "it is low on disk space",
+    "PIDPressure": "it is low on process IDs",
     "NetworkUnavailable": "its network is not set up",
 }
 
@@ -40,7 +40,7 @@ def lost(snapshot: Snapshot, name: str) -> Finding | None:
         return None
     node = snapshot.get("Node", "", name)
     if node is None:
-        next_step = "see which nodes there are", snapshot.kubectl("", "get", "nodes")
+        next_step = "list the nodes", snapshot.kubectl("", "get", "nodes")
         return Finding(Reason.NODE, named("Node", name), "it does not exist", (), *next_step)
     ready = conditions.get(node, "Ready") or {}
     since = snapshot.age(ready.get("lastTransitionTime"))
@@ -48,10 +48,10 @@ def lost(snapshot: Snapshot, name: str) -> Finding | None:
     if other_cni.is_awaited(node):
         return pod_network.awaited(snapshot, node, evidence)
     if ready.get("status") == "False":
-        next_step = "read its agent's log", snapshot.argosy("logs", f"{name}/agent", "--tail", "20")
-        return Finding(Reason.NODE, subject(node), "its agent says that it is not ready", evidence, *next_step)
-    advice = f"see whether it crashed or is cut off; `{snapshot.argosy('node', 'start', name)}` starts it again"
-    cause = "it has stopped reporting" if ready else "it has never reported"
+        next_step = "read the kubelet's log", snapshot.argosy("logs", f"{name}/agent", "--tail", "20")
+        return Finding(Reason.NODE, subject(node), "its kubelet reports that it is not ready", evidence, *next_step)
+    advice = f"check whether it crashed or is unreachable; `{snapshot.argosy('node', 'start', name)}` restarts it"
+    cause = "its kubelet has stopped reporting status" if ready else "its kubelet has never reported status"
     return Finding(Reason.NODE, subject(node), cause, evidence, advice, snapshot.argosy("status"))
 
 
@@ -71,14 +71,16 @@ def judge(snapshot: Snapshot, node: JsonObject) -> Verdict:
                 last_message(snapshot, node, "EvictionThresholdMet"),
             )
             command = snapshot.kubectl("", "get", "pods", "-A", f"--field-selector=spec.nodeName={name}")
-            advice = "it keeps new pods away and may evict others; see what runs on it"
+            advice = "it accepts no new pods and may evict running ones; check what is running on it"
             found.append(Finding(Reason.NODE, subject(node), cause, evidence, advice, command))
     if meta.spec(node).get("unschedulable"):
-        next_step = "when it shall take pods again", snapshot.kubectl("", "uncordon", name)
+        next_step = "uncordon it when it should accept pods again", snapshot.kubectl("", "uncordon", name)
         found.append(
-            Finding(Reason.SUSPENDED, subject(node), "it is cordoned, and takes no new pods", (), *next_step)
+            Finding(Reason.SUSPENDED, subject(node), "it is cordoned and accepts no new pods", (), *next_step)
         )
     summary = "Ready"
     for event in snapshot.events(node, "FailedValidation", "FailedCreateMirrorPod")[-1:]:
-        summary += f"; {snapshot.age(event_time(event))} ago its agent said of static pods: {event.get('message')}"
+        summary += (
+            f"; {snapshot.age(event_time(event))} ago its kubelet reported a static pod error: {event.get('message')}"
+        )
     return Verdict(summary, found, may_be_meant=all(each.reason is Reason.SUSPENDED for each in found))

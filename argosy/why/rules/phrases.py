@@ -74,7 +74,7 @@ def hint(name: str, names: Sequence[str]) -> str:
     """Return a line of evidence for a missing name: the closest match, or else the existing `names`."""
     if near := nearest(name, names):
         return f"did you mean {near}?"
-    return f"there {'is' if len(names) == 1 else 'are'}: {listed(names)}" if names else ""
+    return f"available: {listed(names)}" if names else ""
 
 
 def last_message(snapshot: Snapshot, obj: JsonObject, *reasons: str) -> str:
@@ -115,7 +115,7 @@ def change(snapshot: Snapshot, pod: JsonObject, what: str, verb: str = "edit", *
     if meta.is_mirror(pod):
         node = str(meta.spec(pod).get("nodeName"))
         command = snapshot.argosy("node", "exec", node) + " -- ls /etc/kubernetes/manifests"
-        return f"{what}, in its manifest on {node}: it is a static pod", command
+        return f"{what}; it is a static pod, so edit its manifest on {node}", command
     source = source_of(snapshot, pod)
     if kind_of(source) in ("Pod", "Job"):
         return anew(snapshot, source, what)
@@ -125,4 +125,4 @@ def change(snapshot: Snapshot, pod: JsonObject, what: str, verb: str = "edit", *
 def anew(snapshot: Snapshot, obj: JsonObject, what: str) -> tuple[str, str]:
     """Return the advice and command to change an immutable field by recreating the object."""
     again = snapshot.kubectl(meta.namespace(obj), "apply", "-f", "FILE")
-    return f"{what}; then make it anew from its file", f"{about(snapshot, 'delete', obj)} && {again}"
+    return f"{what}; then recreate it from its manifest", f"{about(snapshot, 'delete', obj)} && {again}"

@@ -27,13 +27,20 @@ Detail = tuple[str, tuple[str, str]]
 
 def finding(snapshot: Snapshot, pod: JsonObject) -> Finding:
     if gates := meta.spec(pod).get("schedulingGates"):
-        cause = f"it is held back by the scheduling gate {listed(gate.get('name') for gate in gates)}"
+        cause = f"it is blocked by scheduling gate {listed(gate.get('name') for gate in gates)}"
         command = about(snapshot, "patch", pod, "--type=merge", "-p", '{"spec":{"schedulingGates":null}}')
-        return Finding(Reason.SUSPENDED, subject(pod), cause, (), "wait for whoever set it, or remove it", command)
+        return Finding(
+            Reason.SUSPENDED,
+            subject(pod),
+            cause,
+            (),
+            "wait for the controller that set the gate, or remove the gate",
+            command,
+        )
     nodes = snapshot.all("Node")
     if not nodes and snapshot.knows("Node"):
-        evidence = ("a cluster that was started with --api-only runs no pods",)
-        next_step = "for pods that run, start a cluster with nodes", "argosy up --name NAME"
+        evidence = ("a cluster started with --api-only does not run pods",)
+        next_step = "to run pods, start a cluster with nodes", "argosy up --name NAME"
         return Finding(Reason.UNSCHEDULABLE, subject(pod), "the cluster has no nodes", evidence, *next_step)
     said = str((conditions.get(pod, "PodScheduled") or {}).get("message") or "")
     if not said:
@@ -45,8 +52,8 @@ def finding(snapshot: Snapshot, pod: JsonObject) -> Finding:
         compared = f" ({detail})" if detail else ""
         lines.append(f"{count(int(number), 'node')}: {_NODES.sub('', text)}{compared}")
         steps.append(step)
-    cause = f"0 of {count(int(refusal[1]), 'node')} can take it" if refusal else "no node can take it"
-    step = steps[0] if steps else ("see what it asks for", about(snapshot, "describe", pod))
+    cause = f"0 of {count(int(refusal[1]), 'node')} can run it" if refusal else "no node can run it"
+    step = steps[0] if steps else ("check its scheduling requirements", about(snapshot, "describe", pod))
     return Finding(
         Reason.UNSCHEDULABLE, subject(pod), cause, tuple(lines or [refusal[2] if refusal else said]), *step
     )
@@ -56,11 +63,13 @@ def _unseen(snapshot: Snapshot, pod: JsonObject) -> Finding:
     scheduler = meta.spec(pod).get("schedulerName") or _DEFAULT_SCHEDULER
     evidence = (f"it was created {snapshot.age(meta.metadata(pod).get('creationTimestamp'))} ago",)
     if scheduler != _DEFAULT_SCHEDULER:
-        cause = f"it asks for the scheduler {scheduler}, which has not looked at it"
-        next_step = change(snapshot, pod, "start that scheduler, or leave schedulerName out")
+        cause = f"its scheduler {scheduler} has not tried to schedule it"
+        next_step = change(snapshot, pod, "start that scheduler, or remove schedulerName")
         return Finding(Reason.NO_CONTROLLER, subject(pod), cause, evidence, *next_step)
-    next_step = "if this lasts, see whether the scheduler runs", snapshot.argosy("status")
-    return Finding(Reason.IN_PROGRESS, subject(pod), "the scheduler has not looked at it yet", evidence, *next_step)
+    next_step = "if this persists, check that the scheduler is running", snapshot.argosy("status")
+    return Finding(
+        Reason.IN_PROGRESS, subject(pod), "the scheduler has not tried to schedule it yet", evidence, *next_step
+    )
 
 
 def _detail(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], text: str) -> Detail:
@@ -75,22 +84,28 @@ def _detail(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], text: 
             ("cordoned",), lambda: [meta.name(each) for each in nodes if meta.spec(each).get("unschedulable")]
         )
         command = snapshot.kubectl("", "uncordon", cordoned[0] if cordoned else "NODE")
-        return f"cordoned: {listed(cordoned)}", ("let a node take pods again", command)
+        return f"cordoned: {listed(cordoned)}", ("uncordon a node", command)
     if text == fit.NODE_PORTS:
         asked = listed(each.port for each in ports.host_ports(pod))
-        return f"hostPort {asked}", change(snapshot, pod, "a hostPort fits once on a node: use a Service instead")
+        return f"hostPort {asked}", change(
+            snapshot, pod, "only one pod per node can use a hostPort: use a Service instead"
+        )
     if text == volume_binding.TOO_MANY_VOLUMES:
         return "", ("add a node, or use fewer volumes", snapshot.kubectl("", "describe", "csinodes"))
     if text == volume_binding.NO_ROOM:
         command = snapshot.kubectl("", "describe", "csistoragecapacities", "--all-namespaces")
-        return "", ("ask for less in its claims, or give the driver more room", command)
+        return "", ("request less storage in its PVCs, or give the driver more capacity", command)
     if text in ("cannot allocate all claims", "resourceclaim not available on the node"):
         command = snapshot.kubectl(meta.namespace(pod), "get", "resourceclaims")
-        return "", ("one node must have the devices of all its claims, and room: see where they are", command)
+        return "", (
+            "a single node must have the devices for all its claims and room for the pod; check where the "
+            "devices are",
+            command,
+        )
     if text == fit.TOO_MANY_PODS or "anti-affinity" in text:
         return "", ("add a node, or run fewer pods", snapshot.argosy("node", "add"))
     command = snapshot.kubectl("", "get", "nodes", "--show-labels")
-    return "", ("compare the pod's rules with the nodes", command)
+    return "", ("compare the pod's scheduling constraints with the nodes", command)
 
 
 def _room(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], resource: str) -> Detail:
@@ -100,9 +115,11 @@ def _room(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], resource
     asked = resources.pod_requests(pod).get(resource, 0)
     largest = snapshot.most_allocatable.get(resource, 0)
     if nodes and asked > largest:
-        detail = f"it requests {show(asked)}, " + (f"the largest has {show(largest)}" if largest else "none has any")
+        detail = f"it requests {show(asked)}, " + (
+            f"the largest node has {show(largest)}" if largest else "no node has any"
+        )
         return detail, change(snapshot, pod, f"request less {resource}")
-    detail = f"it requests {show(asked)}, more than other pods' requests have left"
+    detail = f"it requests {show(asked)}, more than is left after other pods' requests"
     return detail, ("request less, or add a node", snapshot.argosy("node", "add"))
 
 
@@ -131,13 +148,13 @@ def _labels(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) -> Det
     if wanted and nodes and node_affinity.required_selector(pod) is None:
         fitting = snapshot.cached(("nodes with", pairs(wanted)), lambda: _nodes_with(snapshot, wanted))
         if fitting:
-            return f"only {listed(fitting)} has {pairs(wanted)}", change(snapshot, pod, "widen its nodeSelector")
+            return f"only {listed(fitting)} has {pairs(wanted)}", change(snapshot, pod, "relax its nodeSelector")
         there = snapshot.cached(("node labels", *wanted), lambda: _labels_with_keys(snapshot, wanted))
-        detail = f"none has {pairs(wanted)}" + (f"; there is {listed(there)}" if there else "")
+        detail = f"no node has {pairs(wanted)}" + (f"; nodes have {listed(there)}" if there else "")
         if there:
-            return detail, change(snapshot, pod, "correct its nodeSelector")
+            return detail, change(snapshot, pod, "fix its nodeSelector")
         command = snapshot.kubectl("", "label", "node", meta.name(nodes[0]), *pairs(wanted).split(","))
-        return detail, ("correct its nodeSelector, or label a node", command)
+        return detail, ("fix its nodeSelector, or label a node", command)
     terms = (node_affinity.required_selector(pod) or {}).get("nodeSelectorTerms") or ()
     rules = [
         rule for term in terms for field in ("matchExpressions", "matchFields") for rule in term.get(field) or ()
@@ -146,7 +163,7 @@ def _labels(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) -> Det
         f"{rule.get('key')} {rule.get('operator')} {'|'.join(rule.get('values') or ())}".strip() for rule in rules
     ]
     command = snapshot.kubectl("", "get", "nodes", "--show-labels")
-    return f"it asks for {listed(filter(None, [pairs(wanted), *asked]))}", (
+    return f"it requires {listed(filter(None, [pairs(wanted), *asked]))}", (
         "compare that with the nodes' labels",
         command,
     )
@@ -170,7 +187,10 @@ def _taints(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) -> Det
     tainted, detail = snapshot.cached(("untolerated", repr(tolerations)), lambda: _untolerated(nodes, tolerations))
     for taint, names in tainted.items():
         if taint.startswith("node.kubernetes.io/"):
-            return detail, ("that taint marks a node in trouble: ask about it", snapshot.why("", f"node/{names[0]}"))
+            return detail, (
+                "that taint marks an unhealthy node; diagnose the node",
+                snapshot.why("", f"node/{names[0]}"),
+            )
         command = snapshot.kubectl("", "taint", "node", names[0], f"{taint}-")
-        return detail, ("give the pod a toleration, or take the taint off", command)
-    return detail, change(snapshot, pod, "give the pod a toleration")
+        return detail, ("add a toleration to the pod, or remove the taint", command)
+    return detail, change(snapshot, pod, "add a toleration to the pod")

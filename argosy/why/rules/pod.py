@@ -32,14 +32,17 @@ _SET_UP: Final = (*_MOUNT, *_SANDBOX, "NetworkNotReady", "FailedSync", "PullStal
 _OWN_SPEC: Final = ("name", "image", "command", "args", "env", "resources", "readinessProbe", "livenessProbe")
 _NOT_SERVED: Final = {
     "UnexpectedAdmissionError": (
-        "its node could not give it its devices, CPUs or memory",
-        "see that the node's device plug-in runs and has enough healthy devices, or ask for less",
+        "its node could not allocate its devices, CPUs or memory",
+        "check that the node's device plugin is running and has enough healthy devices, or request less",
     ),
     "TopologyAffinityError": (
-        "its devices, CPUs and memory are not free on the same NUMA nodes, which the scheduler does not know",
-        "ask for less, or for another node",
+        "its devices, CPUs and memory are not available on the same NUMA nodes, which the scheduler does not check",
+        "request less, or use another node",
     ),
-    "SMTAlignmentError": ("its node gives out whole cores only", "ask for as many CPUs as free cores have threads"),
+    "SMTAlignmentError": (
+        "its node allocates only whole CPU cores",
+        "request a number of CPUs that matches the threads of whole free cores",
+    ),
 }
 """The admission failures of the kubelet's resource managers, each with its cause and advice."""
 
@@ -68,14 +71,14 @@ def is_well(pod: JsonObject, now: float) -> bool:
 def judge(snapshot: Snapshot, pod: JsonObject) -> Verdict:
     status, where = meta.status(pod), meta.spec(pod).get("nodeName")
     phase = "Terminating" if meta.is_deleting(pod) else status.get("phase") or "Pending"
-    summary = f"{phase} on {where}" if where else f"{phase}, on no node"
+    summary = f"{phase} on {where}" if where else f"{phase}, not scheduled"
     if not is_well(pod, snapshot.now):
         ready = sum(bool(each.get("ready")) for each in status.get("containerStatuses") or ())
         total = len(meta.spec(pod).get("containers") or ())
         summary += f", {ready} of {count(total, 'container')} ready" if phase == "Running" else ""
         return Verdict(summary, _findings(snapshot, pod))
     if phase == "Succeeded":
-        return Verdict("it ran to its end")
+        return Verdict("it completed successfully")
     summary += " and ready"
     for each in _statuses(pod):
         if ended := state_of(each, "terminated", "lastState"):
@@ -125,7 +128,7 @@ def _of_container(container: Container) -> Finding | None:
         return None if is_sidecar_stopped else container.crash(ended)
     if reason not in _NOT_YET:
         evidence = [str(container.waiting.get("message") or ""), f"state: {container.state()}"]
-        next_step = change(container.snapshot, container.pod, "correct what the message names")
+        next_step = change(container.snapshot, container.pod, "fix the error above")
         return container.finding(Reason.CANNOT_START, "cannot be started", evidence, next_step)
     if state_of(container.status, "running") is not None and not container.status.get("ready"):
         return container.unready()
@@ -135,13 +138,13 @@ def _of_container(container: Container) -> Finding | None:
 def _ended_by_node(snapshot: Snapshot, pod: JsonObject) -> Finding:
     reason, said = meta.status(pod)["reason"], (str(meta.status(pod).get("message") or ""),)
     if reason == "Evicted":
-        next_step = change(snapshot, pod, "have it use less, or ask for more in its resources")
+        next_step = change(snapshot, pod, "reduce its usage, or raise its resource requests")
         return Finding(Reason.EVICTED, subject(pod), "its node evicted it", said, *next_step)
     if reason in _NOT_SERVED:
         cause, advice = _NOT_SERVED[reason]
         return Finding(Reason.FAILED, subject(pod), f"{cause}: {reason}", said, *change(snapshot, pod, advice))
-    next_step = "a pod that failed never starts again: see what led to it", about(snapshot, "describe", pod)
-    return Finding(Reason.FAILED, subject(pod), f"its node ended it: {reason}", said, *next_step)
+    next_step = "a failed pod is never restarted; check what caused the failure", about(snapshot, "describe", pod)
+    return Finding(Reason.FAILED, subject(pod), f"its node terminated it: {reason}", said, *next_step)
 
 
 def _otherwise(snapshot: Snapshot, pod: JsonObject) -> Finding:
@@ -150,16 +153,16 @@ def _otherwise(snapshot: Snapshot, pod: JsonObject) -> Finding:
     if meta.status(pod).get("phase", "Pending") == "Pending" and (events := snapshot.events(pod, *_SET_UP)):
         reason, said = events[-1]["reason"], (str(events[-1].get("message") or ""),)
         cause = "a volume cannot be mounted" if reason in _MOUNT else f"its node cannot set it up: {reason}"
-        return Finding(Reason.CANNOT_START, subject(pod), cause, said, "compare that with its spec", describe)
+        return Finding(Reason.CANNOT_START, subject(pod), cause, said, "compare the error with its spec", describe)
     if conditions.is_true(pod, "ContainersReady"):
         for gate in meta.spec(pod).get("readinessGates") or ():
             if not conditions.is_true(pod, name := gate.get("conditionType", "")):
-                advice = "see to the controller that sets this condition"
+                advice = "check the controller that sets this condition"
                 return Finding(
                     Reason.CONDITION, subject(pod), f"its readiness gate {name} is not True", (), advice, describe
                 )
     if is_over(pod):
-        return Finding(Reason.FAILED, subject(pod), "it failed", (), "see what led to it", describe)
+        return Finding(Reason.FAILED, subject(pod), "it failed", (), "check what caused the failure", describe)
     evidence = [f"it was created {snapshot.age(meta.metadata(pod).get('creationTimestamp'))} ago"]
     evidence += [f"{each.title}: {each.state()}" for each in containers_of(snapshot, pod) if each.status]
     wait = about(snapshot, "wait", pod, "--for=condition=Ready")

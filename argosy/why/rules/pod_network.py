@@ -32,13 +32,13 @@ def is_plugin(pod: JsonObject) -> bool:
 def awaited(snapshot: Snapshot, node: JsonObject, evidence: tuple[str, ...]) -> Finding:
     """Explain a node that is not Ready because it has no CNI configuration (`other_cni.is_awaited`)."""
     for pod in filter(is_plugin, snapshot.pods_on(meta.name(node))):
-        cause = f"it has no network for pods: {subject(pod)} has put no configuration into its {CONFIGURATION}"
+        cause = f"it has no pod network: {subject(pod)} has not written a CNI configuration to {CONFIGURATION}"
         if conditions.is_true(pod, "Ready"):
             return Finding(Reason.NODE, subject(node), cause, evidence, "read its log", about(snapshot, "logs", pod))
         command = snapshot.argosy("why", subject(pod), "-n", meta.namespace(pod))
-        return Finding(Reason.NODE, subject(node), cause, evidence, "see what holds that pod up", command)
-    cause = f"it has no network for pods: no network plug-in has put a configuration into its {CONFIGURATION}"
-    advice = "install one, such as flannel, Calico or Cilium; until then only pods with hostNetwork start"
+        return Finding(Reason.NODE, subject(node), cause, evidence, "diagnose that pod", command)
+    cause = f"it has no pod network: no CNI plugin has written a configuration to {CONFIGURATION}"
+    advice = "install a CNI plugin, such as flannel, Calico or Cilium; until then, only hostNetwork pods can start"
     return Finding(
         Reason.NODE, subject(node), cause, evidence, advice, snapshot.kubectl("", "apply", "-f", "MANIFEST")
     )
@@ -48,7 +48,7 @@ def blocked(snapshot: Snapshot, node: JsonObject) -> list[Finding]:
     """Return why the node's pods cannot reach the network, as its kubelet reports it."""
     findings = []
     for cause, fix in condition.problems(node):
-        log = "read its proxy's log, on the node", snapshot.argosy("logs", f"{meta.name(node)}/proxy", "--tail", "20")
+        log = "read the proxy's log on the node", snapshot.argosy("logs", f"{meta.name(node)}/proxy", "--tail", "20")
         next_step = ("run this on the node, as root", fix) if fix else log
         findings.append(
             Finding(Reason.NODE, subject(node), "its pods cannot reach the network", (cause,), *next_step)
@@ -71,8 +71,8 @@ def beyond_kernel(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
             feature, value = _ASKED_BY.get(variable.get("name")), str(variable.get("value") or "")
             if feature in lacked and value.lower() not in _NOT_ASKED:
                 evidence = (f"{variable['name']} is {value}", f"the kernel lacks {other_cni.described(feature)}")
-                cause = f"it asks for {feature}, which its node's kernel lacks"
-                next_step = change(snapshot, pod, "have it do without")
+                cause = f"it enables {feature}, which its node's kernel does not support"
+                next_step = change(snapshot, pod, "disable that feature")
                 return [Finding(Reason.CANNOT_START, subject(pod), cause, evidence, *next_step)]
     return []
 

@@ -116,28 +116,28 @@ class Entrance:
         """Describe the only peers that are allowed in, or return an empty string if all are."""
         if self._is_open:
             return ""
-        none = ", and there are none" if self._admitted.is_nobody else ""
-        return f"{self._title} lets in only {self._admitted.text}{none}"
+        none = ", and no such pods exist" if self._admitted.is_nobody else ""
+        return f"{self._title} allows traffic only from {self._admitted.text}{none}"
 
     def closed(self, service: JsonObject) -> Finding | None:
         """Return a finding if no peer is allowed in. Another rule reports port names that do not resolve."""
         if self._is_open or self._peers or not self._port.first:
             return None
         others = self._inbound.ports
-        evidence = f"it opens only {listed(others)}; policies mean the pod's port, not the Service's"
+        evidence = f"it allows only {listed(others)}; a policy refers to the pod's port, not the Service's"
         cause = f"{self._title} blocks all traffic to port {self._port.first} of its pods"
         advice = f"add an ingress rule for port {self._port.first}"
         return self._finding(
-            service, cause, evidence if others else "it selects them, and has no ingress rule", advice
+            service, cause, evidence if others else "it selects the pods but has no ingress rule", advice
         )
 
     def closed_to_ingress(self, ingress: JsonObject) -> Finding | None:
         """Return a finding if some peers are allowed in but Argosy's ingress controller is not."""
         if self._is_open or not self._peers or self._admitted.has_ingress:
             return None
-        cause = f"{self._title} keeps the ingress controller from its pods"
-        advice = "let in a namespaceSelector with kubernetes.io/metadata.name: ingress-nginx"
-        return self._finding(ingress, cause, f"it lets in only {self._admitted.text}", advice)
+        cause = f"{self._title} blocks traffic from the ingress controller to its pods"
+        advice = "allow a namespaceSelector with kubernetes.io/metadata.name: ingress-nginx"
+        return self._finding(ingress, cause, f"it allows traffic only from {self._admitted.text}", advice)
 
     def _finding(self, obj: JsonObject, cause: str, evidence: str, advice: str) -> Finding:
         command = self._snapshot.kubectl(meta.namespace(self._pod), "edit", f"networkpolicy/{self._inbound.names[0]}")
@@ -156,7 +156,7 @@ def _outward_limit(snapshot: Snapshot, selecting: Sequence[Policy]) -> str:
         return ""
     title = f"NetworkPolicy {listed(_names(policies))}"
     if not rules:
-        return f"{title} blocks all its outgoing traffic, DNS too"
+        return f"{title} blocks all its outgoing traffic, including DNS"
     to_dns = [rule for rule in rules if _opens(rule, Ports("UDP", 53, 53, "dns"))]
     if not any(rule.peers is None or any(_is(snapshot, each, DNS_SLICE) for each in rule.peers) for rule in to_dns):
         return f"{title} blocks its DNS lookups (port 53/UDP)"

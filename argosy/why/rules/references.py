@@ -83,7 +83,7 @@ def _no_object(snapshot: Snapshot, pod: JsonObject, ref: Reference, keys: list[s
     words = ("configmap",) if ref.kind == "ConfigMap" else ("secret", "generic")
     values = [f"--from-literal={key}=VALUE" for key in keys or ["KEY"]]
     command = snapshot.kubectl(meta.namespace(pod), "create", *words, ref.name, *values)
-    advice = f"{'correct the name, or ' if near else ''}create it; the pod then starts by itself"
+    advice = f"{'fix the name, or ' if near else ''}create it; the pod then starts automatically"
     return Finding(Reason.MISSING, subject(pod), f"{ref.kind} {ref.name} does not exist", evidence, advice, command)
 
 
@@ -91,7 +91,7 @@ def _no_key(snapshot: Snapshot, pod: JsonObject, ref: Reference, there: list[str
     holder = snapshot.get(ref.kind, meta.namespace(pod), ref.name) or {}
     field = "stringData" if ref.kind == "Secret" else "data"
     command = merge_patch(snapshot, holder, {field: {ref.key: "VALUE"}})
-    advice = f"{'correct the key, or ' if nearest(ref.key, there) else ''}add it; the pod then starts by itself"
+    advice = f"{'fix the key, or ' if nearest(ref.key, there) else ''}add it; the pod then starts automatically"
     evidence = (f"{ref.user} needs it", hint(ref.key, there))
     return Finding(
         Reason.MISSING, subject(pod), f"{ref.kind} {ref.name} has no key {ref.key}", evidence, advice, command

@@ -74,28 +74,28 @@ def _has_endpoints(snapshot: Snapshot, service: JsonObject, *, by_hand: bool) ->
 def judge(snapshot: Snapshot, service: JsonObject) -> Verdict:
     spec = meta.spec(service)
     if spec.get("type") == "ExternalName":
-        return Verdict(f"it is another name for {spec.get('externalName')}")
+        return Verdict(f"it is an alias for {spec.get('externalName')}")
     if meta.key(service) == "default/kubernetes":
-        return Verdict("it is the API server's own")
+        return Verdict("it is the API server's own Service")
     pods = pods_of(snapshot, service)
     has_endpoints = _has_endpoints(snapshot, service, by_hand=not pods)
     if not pods:
         if has_endpoints or (has_endpoints is None and not spec.get("selector")):
-            return Verdict("its endpoints are not chosen by a selector", _no_address(snapshot, service))
+            return Verdict("its endpoints are not managed by a selector", _no_address(snapshot, service))
         labels = pairs(spec.get("selector") or {})
         if labels and not snapshot.knows("Pod", meta.namespace(service), labels=labels):
-            return Verdict("its pods are not known")
+            return Verdict("its pods could not be looked up")
         return Verdict("it has no endpoints", _no_pods(snapshot, service))
     takes_all = spec.get("publishNotReadyAddresses")
     ready = _shared(snapshot, service, "ready", lambda: [pod for pod in pods if takes_all or pod_rules.is_ready(pod)])
-    summary = f"{len(ready)} of {count(len(pods), 'pod')} behind it ready"
+    summary = f"{len(ready)} of {count(len(pods), 'backend pod')} ready"
     found = [*_wrong_ports(snapshot, service, ready or pods), *_no_address(snapshot, service)]
     entrances = [entrance(snapshot, (ready or pods)[0], port) for port in spec.get("ports") or ()]
     found += [closed for each in entrances if (closed := each.closed(service))]
     found += _shared(snapshot, service, "cut off", lambda: pod_network.cut_off(snapshot, ready))
     if not ready:
         of_pods = _shared(snapshot, service, "findings", lambda: pod_rules.of_many(snapshot, pods))
-        found += of_pods or [_not_yet(snapshot, service, "all its pods are stopping")]
+        found += of_pods or [_not_yet(snapshot, service, "all its pods are terminating")]
     elif has_endpoints is False and not found:
         found.append(_not_yet(snapshot, service, "its endpoints have not been written yet"))
     if found:
@@ -117,13 +117,22 @@ def _no_address(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
     if spec.get("type") != "LoadBalancer" or (meta.status(service).get("loadBalancer") or {}).get("ingress"):
         return []
     class_ = spec.get("loadBalancerClass")
-    said = f"it is left to the load balancer class {class_}" if class_ else ""
+    said = f"it is handled by load balancer class {class_}" if class_ else ""
     evidence = (said or last_message(snapshot, service, "SyncLoadBalancerFailed"),)
     command = snapshot.kubectl(
         meta.namespace(service), "port-forward", subject(service), f":{spec['ports'][0]['port']}"
     )
-    cause = "no load balancer has given it an address"
-    return [Finding(Reason.NO_CONTROLLER, subject(service), cause, evidence, "meanwhile, reach it this way", command)]
+    cause = "no load balancer has assigned it an address"
+    return [
+        Finding(
+            Reason.NO_CONTROLLER,
+            subject(service),
+            cause,
+            evidence,
+            "in the meantime, reach it with port forwarding",
+            command,
+        )
+    ]
 
 
 def _probed(pod: JsonObject) -> list[int | str | None]:
@@ -163,14 +172,18 @@ def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]
         target = _target(port)
         if any(_is_served(pod, port) for pod in distinct) or (isinstance(target, int) and not spare):
             continue
-        what = "is not a port that its pods declare" if isinstance(target, int) else "names no port of its pods"
+        what = (
+            "is not a port that its pods declare"
+            if isinstance(target, int)
+            else ("does not match any named port of its pods")
+        )
         cause = f"its targetPort {target} {what}"
         protocol = port.get("protocol", "TCP")
         meant = [each["containerPort"] for each in spare if each.get("protocol", "TCP") == protocol]
-        next_step = "correct its targetPort or its protocol", about(snapshot, "edit", service)
+        next_step = "fix its targetPort or its protocol", about(snapshot, "edit", service)
         if meant:
             next_step = (
-                f"if they listen on {meant[0]}, make that its targetPort",
+                f"if the pods listen on {meant[0]}, use that as the targetPort",
                 replacement(snapshot, service, f"/spec/ports/{at}/targetPort", meant[0]),
             )
         evidence = (f"{subject(pods[0])} declares {listed(map(_port_text, _declared(pods[0])))}",)
@@ -192,9 +205,9 @@ def _workloads_with(snapshot: Snapshot, namespace: str, selector: Mapping[str, s
 def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
     namespace, selector = meta.namespace(service), meta.spec(service).get("selector") or {}
     if not selector:
-        cause = "it has no selector, and nobody has made an EndpointSlice for it"
+        cause = "it has no selector and no manually created EndpointSlice"
         next_step = (
-            "give it its pods' labels",
+            "set a selector that matches its pods",
             snapshot.kubectl(namespace, "set", "selector", subject(service), "KEY=VALUE"),
         )
         return [Finding(Reason.NO_ENDPOINTS, subject(service), cause, (), *next_step)]
@@ -206,14 +219,14 @@ def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
                 )
                 found = list(verdict.findings)
                 return found or [_not_yet(snapshot, service, "it has no pods yet")]
-            next_step = "give it a pod", about(snapshot, "scale", each, "--replicas=1")
+            next_step = "scale it up", about(snapshot, "scale", each, "--replicas=1")
             return [Finding(Reason.NO_ENDPOINTS, subject(service), f"{subject(each)} is scaled to 0", (), *next_step)]
     cause = f"its selector {pairs(selector)} matches no pod"
     next_step = "compare it with the pods' labels", snapshot.kubectl(namespace, "get", "pods", "--show-labels")
     evidence = ""
     if miss := _near_miss(snapshot, namespace, selector):
-        evidence = f"{subject(miss[0])} comes closest, with {pairs(miss[1])}"
-        next_step = "if that was meant, select it", about(snapshot, "set selector", service, pairs(miss[1]))
+        evidence = f"the closest match is {subject(miss[0])}, with {pairs(miss[1])}"
+        next_step = "if you meant that pod, select it", about(snapshot, "set selector", service, pairs(miss[1]))
     elif snapshot.knows("Pod", namespace):  # Until then, a near miss may still avoid listing every namespace.
         matching = snapshot.pods("", selectors.from_labels(selector))
         if others := sorted({meta.namespace(pod) for pod in matching} - {namespace}):

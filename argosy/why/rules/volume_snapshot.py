@@ -26,21 +26,21 @@ def _unready(snapshot: Snapshot, obj: JsonObject) -> Finding:
     content = snapshot.get(CONTENT, "", snapshots.content_name(obj))
     if content is None and "creationTime" not in meta.status(obj) and snapshot.lacks(CLAIM, space, claim):
         evidence = (hint(claim, snapshot.names(CLAIM, space)),)
-        next_step = "make the snapshot anew with a claim that exists", snapshot.kubectl(space, "get", "pvc")
-        return Finding(Reason.MISSING, subject(obj), f"its claim {claim} does not exist", evidence, *next_step)
+        next_step = "recreate the snapshot from an existing PVC", snapshot.kubectl(space, "get", "pvc")
+        return Finding(Reason.MISSING, subject(obj), f"its PVC {claim} does not exist", evidence, *next_step)
     if message := snapshots.error_message(obj):
-        cause, advice = "it cannot be taken", "correct what the message names; it is tried again"
+        cause, advice = "the snapshot cannot be taken", "fix the error above; the snapshot is retried automatically"
         if "creationTime" in meta.status(obj):
-            cause, advice = "it cannot be used", "if its data are lost, delete it and take another"
+            cause, advice = "it cannot be used", "if its data is lost, delete it and take another snapshot"
         return Finding(Reason.STORAGE, subject(obj), cause, (message,), advice, about(snapshot, "describe", obj))
     age = (f"it was created {snapshot.age(meta.metadata(obj).get('creationTimestamp'))} ago",)
     if not meta.status(obj):
-        advice = "if no snapshot-controller runs, the add-on snapshots brings one"
-        cause = "no snapshot controller has seen it"
+        advice = "if no snapshot-controller is running, install the snapshots add-on"
+        cause = "no snapshot controller has processed it"
         return Finding(Reason.STORAGE, subject(obj), cause, age, advice, about(snapshot, "describe", obj))
     if away := _node_away(snapshot, obj, content):
         return away
-    cause = f"{meta.spec(content or {}).get('driver') or 'its driver'} has not taken it yet"
+    cause = f"{meta.spec(content or {}).get('driver') or 'its driver'} has not taken the snapshot yet"
     next_step = "wait for it", about(snapshot, "wait", obj, "--for=jsonpath={.status.readyToUse}=true")
     return Finding(Reason.IN_PROGRESS, subject(obj), cause, age, *next_step)
 
@@ -51,7 +51,7 @@ def _node_away(snapshot: Snapshot, obj: JsonObject, content: JsonObject | None) 
     if node is None or conditions.is_true(node, "Ready"):
         return None
     next_step = "bring that node back", snapshot.why("", subject(node))
-    return Finding(Reason.STORAGE, subject(obj), f"its data are on {name}, which is not Ready", (), *next_step)
+    return Finding(Reason.STORAGE, subject(obj), f"its data is on {name}, which is not Ready", (), *next_step)
 
 
 def of_claim(snapshot: Snapshot, claim: JsonObject) -> list[Finding]:
@@ -62,8 +62,11 @@ def of_claim(snapshot: Snapshot, claim: JsonObject) -> list[Finding]:
     kind, (space, name) = source[0][1], meta.split_key(source[1])
     if snapshot.lacks(kind, space, name):
         evidence = (hint(name, snapshot.names(kind, space)),)
-        next_step = "create it, or make the claim anew with another", snapshot.kubectl(space, "get", kind.lower())
-        cause = f"its data source, the {kind} {name}, does not exist"
+        next_step = (
+            ("create it, or recreate the PVC with another data source"),
+            snapshot.kubectl(space, "get", kind.lower()),
+        )
+        cause = f"its data source, {kind} {name}, does not exist"
         return [Finding(Reason.MISSING, subject(claim), cause, evidence, *next_step)]
     found = snapshot.get(kind, space, name) if kind == KIND else None
     if found is None:
@@ -91,13 +94,16 @@ def held(snapshot: Snapshot, obj: JsonObject) -> Finding | None:
     if snapshots.CLAIM_PROTECTION in meta.finalizers(obj):
         waiting += snapshot.index(KIND, space, _awaited_claim).get(meta.name(obj), ())
     if waiting:
-        next_step = "it goes once that is made or deleted", snapshot.why(space, subject(waiting[0]))
-        cause = f"{listed(map(subject, waiting))} is still to be made of it"
+        next_step = (
+            ("it will be removed once that object is ready or deleted"),
+            snapshot.why(space, subject(waiting[0])),
+        )
+        cause = f"it is still the data source of {listed(map(subject, waiting))}"
         return Finding(Reason.FINALIZER, subject(obj), cause, (), *next_step)
     content = snapshot.get(CONTENT, "", snapshots.content_name(obj)) if is_snapshot else None
     if content is None or not meta.is_deleting(content):
         return None
     cause = f"{meta.spec(content).get('driver')} has not removed its data yet"
     evidence = (snapshots.error_message(content),)
-    next_step = "see what its content says", about(snapshot, "describe", content)
+    next_step = "check its VolumeSnapshotContent", about(snapshot, "describe", content)
     return _node_away(snapshot, obj, content) or Finding(Reason.FINALIZER, subject(obj), cause, evidence, *next_step)

@@ -33,7 +33,7 @@ def _refusal(snapshot: Snapshot, workload: JsonObject, creators: list[JsonObject
 
 def _unattended(snapshot: Snapshot, workload: JsonObject) -> Finding:
     evidence = (f"it was created {snapshot.age(meta.metadata(workload).get('creationTimestamp'))} ago",)
-    next_step = "if this lasts, see whether the controllers run", snapshot.argosy("status")
+    next_step = "if this persists, check that the controllers are running", snapshot.argosy("status")
     return Finding(
         Reason.IN_PROGRESS, subject(workload), "its controller has not acted on it yet", evidence, *next_step
     )
@@ -52,7 +52,7 @@ def judge(snapshot: Snapshot, workload: JsonObject) -> Verdict:
         ready = status.get("numberReady" if is_daemon else "readyReplicas", 0)
     updated = status.get("updatedNumberScheduled" if is_daemon else "updatedReplicas", 0)
     is_rolling = _rolls_by_itself(workload) and (updated < wanted or status.get("replicas", 0) > updated)
-    summary = f"{ready} of {count(wanted, 'pod')} ready" if wanted or ready else "it asks for no pods"
+    summary = f"{ready} of {count(wanted, 'pod')} ready" if wanted or ready else "it has 0 desired pods"
     # Terminated pods have been or will be replaced, so they matter only while pods are missing.
     found = pod_rules.of_many(snapshot, live if len(live) >= wanted else pods)
     if kind == "StatefulSet" and is_rolling:
@@ -60,11 +60,11 @@ def judge(snapshot: Snapshot, workload: JsonObject) -> Verdict:
     if len(live) < wanted or is_rolling:
         found = [*_refusal(snapshot, workload, creators), *found]
     if is_rolling and ready and status.get("replicas", 0) > updated:
-        summary += f", but the rollout is not done: {count(status['replicas'] - updated, 'old pod')} left"
+        summary += f", but the rollout is not complete: {count(status['replicas'] - updated, 'old pod')} left"
     if (conditions.get(workload, "Progressing") or {}).get("reason") == "ProgressDeadlineExceeded":
         summary += "; its progress deadline has passed"
     if meta.spec(workload).get("paused") and (is_rolling or ready < wanted):
-        next_step = "let it go on", about(snapshot, "rollout resume", workload)
+        next_step = "resume the rollout", about(snapshot, "rollout resume", workload)
         found.append(Finding(Reason.SUSPENDED, subject(workload), "its rollout is paused", (), *next_step))
     if found:
         return Verdict(summary, found)
@@ -76,7 +76,9 @@ def judge(snapshot: Snapshot, workload: JsonObject) -> Verdict:
             snapshot.kubectl(meta.namespace(workload), "get", "pods", "-l", labels, "--watch"),
         )
         cause = (
-            "its pods are still being replaced" if ready >= wanted else "not all of its pods are there and ready yet"
+            "its pods are still being replaced"
+            if ready >= wanted
+            else "some of its pods are not created or not ready yet"
         )
         return Verdict(summary, [Finding(Reason.IN_PROGRESS, subject(workload), cause, (), *next_step)])
     if is_daemon and not wanted:
@@ -98,9 +100,9 @@ def _outdated(snapshot: Snapshot, stateful_set: JsonObject, pods: list[JsonObjec
     broken = [pod for pod in pods if not pod_rules.is_ready(pod) and not meta.is_deleting(pod)]
     for pod in broken[:1]:
         if meta.labels(pod).get("controller-revision-hash") != revision:
-            cause = "it has an older template, and a StatefulSet replaces no pod while one is not ready"
+            cause = "it uses an old template, and a StatefulSet does not replace pods while one is not ready"
             evidence = tuple(each.cause for each in pod_rules.of_many(snapshot, [pod]))
-            next_step = "delete it, and it comes back with the new template", about(snapshot, "delete", pod)
+            next_step = "delete the pod so that it is recreated from the new template", about(snapshot, "delete", pod)
             return [Finding(Reason.FAILED, subject(pod), cause, evidence, *next_step)]
     return []
 
@@ -115,7 +117,7 @@ def _no_node(snapshot: Snapshot, daemon_set: JsonObject) -> Finding:
 
 def _suspended(snapshot: Snapshot, obj: JsonObject) -> Finding:
     command = merge_patch(snapshot, obj, {"spec": {"suspend": False}})
-    return Finding(Reason.SUSPENDED, subject(obj), "it is suspended", (), "let it run", command)
+    return Finding(Reason.SUSPENDED, subject(obj), "it is suspended", (), "resume it", command)
 
 
 def judge_job(snapshot: Snapshot, job: JsonObject) -> Verdict:
@@ -127,7 +129,7 @@ def judge_job(snapshot: Snapshot, job: JsonObject) -> Verdict:
         if conditions.is_true(job, type_):
             end = conditions.get(job, type_) or {}
             next_step = (
-                "a Job that failed does not run again: delete it and apply it anew",
+                "a failed Job does not run again: delete it and apply it again",
                 about(snapshot, "delete", job),
             )
             evidence = (str(end.get("message") or ""),)
@@ -136,7 +138,7 @@ def judge_job(snapshot: Snapshot, job: JsonObject) -> Verdict:
             )
             return Verdict(f"it failed: {end.get('reason')}", pod_rules.of_many(snapshot, pods) or [gave_up])
     if meta.spec(job).get("suspend"):
-        return Verdict("it does not run", [_suspended(snapshot, job)], may_be_meant=True)
+        return Verdict("it is not running", [_suspended(snapshot, job)], may_be_meant=True)
     live = [pod for pod in pods if not pod_rules.is_over(pod)]
     summary = f"{len(live)} active, {status.get('succeeded', 0)} succeeded, {status.get('failed', 0)} failed"
     is_running = bool(live) and all(pod_rules.is_well(pod, snapshot.now) for pod in live)
@@ -148,15 +150,15 @@ def judge_job(snapshot: Snapshot, job: JsonObject) -> Verdict:
 
 def judge_cron_job(snapshot: Snapshot, cron_job: JsonObject) -> Verdict:
     if meta.spec(cron_job).get("suspend"):
-        return Verdict("it starts no Jobs", [_suspended(snapshot, cron_job)], may_be_meant=True)
+        return Verdict("it is not starting Jobs", [_suspended(snapshot, cron_job)], may_be_meant=True)
     if found := _refusal(snapshot, cron_job, [cron_job]):
-        return Verdict("it cannot start its Job", found)
+        return Verdict("it cannot create its Job", found)
     jobs = sorted(snapshot.owned(cron_job, "Job"), key=lambda job: meta.metadata(job).get("creationTimestamp", ""))
     if not jobs:
         if said := last_message(snapshot, cron_job, "InvalidSchedule", "UnparseableSchedule", "UnknownTimeZone"):
-            next_step = "correct it", about(snapshot, "edit", cron_job)
-            unusable = Finding(Reason.FAILED, subject(cron_job), "its schedule cannot be used", (said,), *next_step)
-            return Verdict("it starts no Jobs", [unusable])
-        return Verdict(f"it has no Job at present; its schedule is {meta.spec(cron_job).get('schedule')}")
+            next_step = "fix the schedule", about(snapshot, "edit", cron_job)
+            unusable = Finding(Reason.FAILED, subject(cron_job), "its schedule is invalid", (said,), *next_step)
+            return Verdict("it is not starting Jobs", [unusable])
+        return Verdict(f"it currently has no Jobs; its schedule is {meta.spec(cron_job).get('schedule')}")
     last = judge_job(snapshot, jobs[-1])
     return Verdict(f"{last.summary} (its last Job, {meta.name(jobs[-1])})", last.findings)

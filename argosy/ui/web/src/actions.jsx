@@ -1,11 +1,11 @@
-// What can be done to a live cluster. The server names the actions and spells each command before it is run.
+// Actions on a live cluster. The server lists the actions and shows each command line before it is run.
 
 import { useEffect, useState } from "preact/hooks";
 import { usePage } from "./model/place.js";
 import { isDuring } from "./model/story.js";
 import { Dialog } from "./parts/dialog.jsx";
 
-/** The buttons for `object`, or for the cluster as a whole. */
+/** Renders the action buttons for `object`, or for the whole cluster. */
 export function Actions({ about, object }) {
   const { server } = usePage();
   const [open, setOpen] = useState(null);
@@ -33,7 +33,7 @@ function Choice({ actions, object }) {
     <>
       {actions.length > 1 && (
         <label class="field">
-          What
+          Action
           <select value={chosen} onChange={(e) => setChosen(Number(e.target.value))}>
             {actions.map((action, at) => (
               <option value={at}>{action.title}</option>

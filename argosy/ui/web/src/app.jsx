@@ -1,4 +1,5 @@
-// The frame: header, the cause on the left, a view in the middle, the chosen object on the right, the timeline below.
+// The page layout: header on top, causes on the left, a view in the middle, the selected object on the right, and the
+// timeline at the bottom.
 
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { Cause } from "./cause.jsx";
@@ -27,7 +28,7 @@ export function App({ story, server }) {
   const passes = useMemo(() => filterOf(place), [place.namespace, place.search]);
   const chosen = story.byKey.get(place.object);
   const views = [
-    ...(isNarrow ? [{ id: "cause", name: story.failure ? "Cause" : "Waiting", body: <Cause /> }] : []),
+    ...(isNarrow ? [{ id: "cause", name: story.failure ? "Cause" : "Not ready", body: <Cause /> }] : []),
     { id: "overview", name: "Overview", body: <Overview /> },
     { id: "objects", name: "Objects", body: <Objects /> },
     { id: "changes", name: "Changes", body: <Changes /> },

@@ -1,4 +1,4 @@
-// The left pane: the likely cause, the failed assertion, what waits at this moment, and the test's steps.
+// The left pane: the likely cause, the failed assertion, the objects that are not ready, and the test's steps.
 
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { Journal } from "./lists/journal.jsx";
@@ -24,14 +24,14 @@ export function Cause() {
               <Finding finding={findings[0]} isFirst />
             ) : (
               <p class="empty">
-                Nothing in the cluster stands out. Changes and Logs show what led up to the failure.
+                No likely cause was found. The Changes and Logs tabs show what led up to the failure.
               </p>
             )}
           </Section>
         )}
         {failure && <Failure failure={failure} />}
         {others.length > 0 && (
-          <Section title={failure ? "Also noticed" : "Noticed"}>
+          <Section title={failure ? "Other findings" : "Findings"}>
             {others.map((finding) => (
               <Finding finding={finding} />
             ))}
@@ -86,7 +86,7 @@ function Failure({ failure }) {
   );
 }
 
-/** What waits at this moment, and why. That is worked out for some moments only; the last of them counts. */
+/** Returns the objects that are not ready at the current time, and why, from the latest sample before that time. */
 export function useWaits() {
   const { story, moment, t } = usePage();
   const sample = lastUntil(story.waits, t) ?? { t: 0, items: [], more: 0 };
@@ -97,7 +97,7 @@ export function useWaits() {
   return { ...sample, items: sample.items.filter((item) => !isOver(item)) };
 }
 
-/** The cause of a wait, for a reader who looks at `object`. */
+/** Formats why an object is not ready. The subject is omitted if it is `object` itself. */
 export function causeOf({ culprit, subject, cause }, object) {
   return culprit === object.id ? cause[0].toUpperCase() + cause.slice(1) : `${subject}: ${cause}`;
 }
@@ -107,8 +107,8 @@ function Waiting() {
   const waits = useWaits();
   const items = waits.items.filter((item) => passes(story.objects[item.object], item.cause));
   return (
-    <Section title="Waiting" aside={items.length > 0 && `as of ${clock(waits.t)}`}>
-      {!items.length && <p class="empty">Nothing is waiting at this moment.</p>}
+    <Section title="Not ready" aside={items.length > 0 && `as of ${clock(waits.t)}`}>
+      {!items.length && <p class="empty">Everything is ready at this time.</p>}
       <Some items={items} limit={6}>
         {(item) => (
           <article class="finding" key={item.object}>
@@ -118,7 +118,7 @@ function Waiting() {
           </article>
         )}
       </Some>
-      {waits.more > 0 && <p class="empty">And {waits.more} more; Objects lists them first.</p>}
+      {waits.more > 0 && <p class="empty">And {waits.more} more. The Objects tab lists them first.</p>}
     </Section>
   );
 }
@@ -154,7 +154,7 @@ function Steps() {
   );
 }
 
-/** Without a test's steps, what people did to the cluster and what broke leads through the run. */
+/** Lists writes by users, faults and restarts. It replaces the test's steps in a recording that has none. */
 function Highlights() {
   const { story } = usePage();
   const entries = useMemo(() => {
@@ -170,7 +170,7 @@ function Highlights() {
   }, [story.edition]);
   return (
     <Section title="Highlights" class="steps highlights">
-      <Journal entries={entries} name="Highlights" empty="No writes by users, faults or restarts so far." class="">
+      <Journal entries={entries} name="Highlights" empty="No user changes, faults or restarts so far." class="">
         {({ icon, object, text }) => (
           <span class="what">
             {icon && <Icon name={icon} />}

@@ -1,4 +1,4 @@
-// The top line: what was recorded and how it ended, the filters, and the page's own tools.
+// The header: what was recorded and its outcome, the filters, and the toolbar.
 
 import { useMemo, useRef, useState } from "preact/hooks";
 import { Actions } from "./actions.jsx";
@@ -9,13 +9,13 @@ import { useKeys } from "./parts/keys.js";
 
 const KEYS = [
   ["Space", "Play or pause"],
-  ["← →", "Earlier or later"],
-  [", .", "Previous or next change, of the open object if there is one"],
-  ["Home End", "Beginning or end, on the timeline"],
-  ["F", "The moment of failure"],
-  ["+ − 0", "Zoom in, out, or show the whole run"],
+  ["← →", "Move back or forward in time"],
+  [", .", "Previous or next change (of the selected object, if any)"],
+  ["Home End", "Go to the start or end (when the timeline has focus)"],
+  ["F", "Go to the failure"],
+  ["+ − 0", "Zoom in, zoom out, or show the whole run"],
   ["/", "Search"],
-  ["Esc", "Close the object"],
+  ["Esc", "Close the object details"],
 ];
 
 export function Header() {
@@ -98,7 +98,7 @@ function CopyLink() {
   const link = linkTo({ ...place, t });
   const copy = async () => {
     history.replaceState(null, "", link);
-    // Where there is no clipboard, as on a page served without TLS, the address bar has the link.
+    // If the clipboard is unavailable, as on a page served without TLS, the link is still in the address bar.
     await navigator.clipboard?.writeText(location.href).then(
       () => setCopied(link),
       () => {},

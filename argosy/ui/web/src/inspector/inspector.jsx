@@ -1,4 +1,4 @@
-// The right pane: one object at this moment, why it waits, what it belongs to, and its history.
+// The right pane: the selected object at the current time, why it is not ready, its owner and its history.
 
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { Actions } from "../actions.jsx";
@@ -24,7 +24,7 @@ export function Inspector({ object }) {
   const history = (
     <>
       <Version object={object} isBrief />
-      <h3 class="divider">All its changes</h3>
+      <h3 class="divider">All changes</h3>
       <Changes key={object.id} object={object} />
     </>
   );
@@ -47,7 +47,7 @@ export function Inspector({ object }) {
         <h2 aria-live="polite">
           <span class="kind">{object.kind}</span> {object.name}
         </h2>
-        <IconButton icon="close" label="Close the object" onClick={close} />
+        <IconButton icon="close" label="Close the object details" onClick={close} />
       </div>
       <div class="facts">
         {look ? <Facts object={object} look={look} /> : <Absence object={object} />}
@@ -57,12 +57,12 @@ export function Inspector({ object }) {
           </div>
         )}
       </div>
-      <Tabs name="About the object" tabs={tabs} chosen={place.tab} onChoose={(tab) => go({ tab })} />
+      <Tabs name="Object details" tabs={tabs} chosen={place.tab} onChoose={(tab) => go({ tab })} />
     </aside>
   );
 }
 
-/** The focus follows a button that opens an object, and returns to it when the pane closes. */
+/** Moves the focus to the pane when a button opens it, and back to that button when the pane closes. */
 function useFocusHandover(object) {
   const pane = useRef();
   const opener = useRef();
@@ -72,7 +72,7 @@ function useFocusHandover(object) {
     if (!pane.current.contains(active)) opener.current = active;
     pane.current.focus();
   }, [object]);
-  // Afterwards, because on a narrow page the button is hidden until the pane is gone.
+  // Deferred, because on a narrow page the button is hidden until the pane is gone.
   useLayoutEffect(() => () => queueMicrotask(() => opener.current?.focus()), []);
   return pane;
 }
@@ -80,7 +80,7 @@ function useFocusHandover(object) {
 function Facts({ object, look }) {
   const { story, moment } = usePage();
   const [owner, node] = [story.objects[look.owner], story.objects[look.node]];
-  // Its evidence is on the left already.
+  // The left pane already shows the evidence for the likely cause.
   const isLikelyCause = story.failure && story.findings[0]?.object === object.id;
   const wait = useWaits().items.find((item) => [item.object, item.culprit].includes(object.id));
   return (

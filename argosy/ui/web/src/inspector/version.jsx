@@ -1,4 +1,4 @@
-// An object as YAML at this moment, with what its last change did and who made it.
+// Shows an object as YAML at the current time, with the diff and the author of its last change.
 
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { usePage } from "../model/place.js";
@@ -8,10 +8,10 @@ import { IconButton } from "../parts/icon.jsx";
 import { TimeLink } from "../parts/links.jsx";
 import { Some } from "../parts/section.jsx";
 
-const VERBS = { found: "Already there", created: "Created", changed: "Changed", deleted: "Deleted" };
+const VERBS = { found: "Already existed", created: "Created", changed: "Changed", deleted: "Deleted" };
 const MARKS = { "+": "ins", "-": "del", " ": "span" };
 
-/** With `isBrief`, only the fields that the change touched. */
+/** Renders the object's current version. With `isBrief`, only the changed fields are shown. */
 export function Version({ object, isBrief }) {
   const { story, t, go } = usePage();
   const [loaded, setLoaded] = useState({});
@@ -49,13 +49,13 @@ export function Version({ object, isBrief }) {
         </p>
         <IconButton
           icon="previous"
-          label="Its previous change"
+          label="Previous version"
           disabled={!previous}
           onClick={() => go({ t: previous.t })}
         />
-        <IconButton icon="next" label="Its next change" disabled={!next} onClick={() => go({ t: next.t })} />
+        <IconButton icon="next" label="Next version" disabled={!next} onClick={() => go({ t: next.t })} />
       </div>
-      <div class="scroll yaml" tabIndex={0} role="group" aria-label={isBrief ? "Difference" : "YAML"}>
+      <div class="scroll yaml" tabIndex={0} role="group" aria-label={isBrief ? "Diff" : "YAML"}>
         <Some items={lines} limit={500}>
           {({ mark, indent, key, value }) => {
             const Line = MARKS[mark];
@@ -73,7 +73,7 @@ export function Version({ object, isBrief }) {
   );
 }
 
-/** In brief, without what only repeats the change: counters, and kubectl's copy of the manifest. */
+/** Returns the version to display. Brief mode omits version counters and kubectl's last-applied annotation. */
 function shown(version, isBrief) {
   if (!version || !isBrief) return version ?? undefined;
   const { resourceVersion, generation, annotations, ...metadata } = version.metadata;

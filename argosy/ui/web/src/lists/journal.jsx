@@ -1,5 +1,5 @@
-// Entries in the order of time, scrolled to the present moment; what is still to come is set apart.
-// Only a window around that moment is drawn, so the length of the list does not matter.
+// A chronological list that scrolls to the current time and dims later entries.
+// Only the entries around that time are rendered, so long lists stay fast.
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { usePage } from "../model/place.js";

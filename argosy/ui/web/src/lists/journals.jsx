@@ -1,4 +1,4 @@
-// Changes, events and logs: of one object, or of the whole cluster.
+// The lists of changes, events and logs, for one object or for the whole cluster.
 
 import { useMemo } from "preact/hooks";
 import { usePage } from "../model/place.js";
@@ -6,7 +6,9 @@ import { Icon } from "../parts/icon.jsx";
 import { ObjectLink } from "../parts/links.jsx";
 import { Journal } from "./journal.jsx";
 
-/** The entries of `object`, or else all that pass the filters. `all` is asked again when the story grows. */
+/**
+ * Returns the entries of `object`, or else all that match the filters. `all` is called again when new data arrives.
+ */
 function useEntries(object, all, textOf) {
   const { story, passes } = usePage();
   return useMemo(
@@ -15,7 +17,7 @@ function useEntries(object, all, textOf) {
   );
 }
 
-/** Writes, with those that the API refused. What was there at the start and heartbeats are left to their objects. */
+/** Lists writes, including rejected ones. Initial state and heartbeats are listed only for a selected object. */
 export function Changes({ object }) {
   const { story } = usePage();
   const all = () => {
@@ -33,14 +35,14 @@ export function Changes({ object }) {
           {!object && <span class="about clip">{entry.object && <ObjectLink object={entry.object} />}</span>}
           {entry.op ? (
             <span class="what">
-              {entry.op !== "changed" && <b>{entry.op === "found" ? "already there" : entry.op} </b>}
+              {entry.op !== "changed" && <b>{entry.op === "found" ? "already existed" : entry.op} </b>}
               {entry.summary}
             </span>
           ) : (
             <span class="what">
               <b class={entry.usual ? "faint" : "bad"}>
                 {!entry.usual && <Icon name="bad" />}
-                refused with {entry.code}: {entry.what}
+                rejected with {entry.code}: {entry.what}
               </b>
               <span class="faint reason" title={entry.message}>
                 {entry.message}

@@ -1,4 +1,4 @@
-// Every object of this moment, by kind. Kinds that changed during the run come first, the cluster's own last.
+// Lists all objects at the current time by kind. Kinds that changed come first, and cluster-scoped kinds last.
 
 import { useMemo } from "preact/hooks";
 import { usePage } from "../model/place.js";
@@ -21,7 +21,7 @@ export function Objects() {
   }, [moment, passes]);
   return (
     <div class="scroll objects">
-      {!kinds.length && <p class="empty padded">No object matches at this moment.</p>}
+      {!kinds.length && <p class="empty padded">No matching objects at this time.</p>}
       {kinds.map(([kind, objects]) => (
         <Section key={kind} title={kind} aside={number(objects.length)}>
           <Some items={objects} limit={changed.has(kind) ? 12 : 3} toneOf={(object) => moment.look(object).tone}>

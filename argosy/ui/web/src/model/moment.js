@@ -1,4 +1,4 @@
-// The cluster at one moment: which objects exist, how they look, and what belongs to what.
+// The cluster's state at one moment: which objects exist, their display status, and their owners and nodes.
 
 const NONE = [];
 
@@ -21,12 +21,12 @@ export class Moment {
     }
   }
 
-  /** What argosy/ui/looks.py says of it; undefined if it does not exist. */
+  /** Returns the object's display status (see argosy/ui/story/), or undefined if it does not exist. */
   look(object) {
     return this.#looks[object.id];
   }
 
-  /** Of a built-in kind. */
+  /** Returns the objects of a built-in kind, or all custom resources for "custom". */
   all(kind) {
     return this.#kinds.get(kind) ?? NONE;
   }
@@ -44,7 +44,7 @@ export class Moment {
     return this.#placed.get(node.id) ?? NONE;
   }
 
-  /** Where a Service or an Ingress leads: `{object, ready}`, or `{address, ready}` for what is no object. */
+  /** Returns the backends of a Service or Ingress: `{object, ready}`, or `{address, ready}` if there is no object. */
   targets(object) {
     const found = new Map();
     for (const source of [object, ...this.owned(object)]) {
@@ -63,7 +63,7 @@ function put(groups, key, object) {
   else groups.set(key, [object]);
 }
 
-/** Whether an object passes the namespace and the search that were chosen. */
+/** Returns a function that tests whether an object matches the selected namespace and the search text. */
 export function filterOf({ namespace, search }) {
   const words = search.toLowerCase().split(/\s+/).filter(Boolean);
   return (object, text = "") => {

@@ -1,4 +1,4 @@
-// Reads what argosy/ui/packs.py writes: JSON, gzipped, in base64.
+// Decodes the gzipped, base64-encoded JSON that argosy/ui/story/packs.py writes.
 
 export async function unpack(text, reviver) {
   const raw = atob(text);

@@ -1,22 +1,22 @@
-// Where the reader is: the moment, the view, the chosen object. It lives in the address, so links and Back work.
+// The navigation state: time, view and selected object. It is stored in the URL, so links and Back work.
 
 import { createContext } from "preact";
 import { useCallback, useContext, useEffect, useRef, useState } from "preact/hooks";
 
-/** Browsers limit how often the address may change. */
+/** URL updates are debounced, because browsers limit how often the URL may change. */
 const SETTLE_MS = 150;
 const BLANK = { t: null, view: "overview", object: "", tab: "history", namespace: "", search: "" };
 
-/** `{story, server, moment, t, place, go, passes}`, given by the App. */
+/** The context that App provides: `{story, server, moment, t, place, go, passes, chosen}`. */
 export const Page = createContext();
 export const usePage = () => useContext(Page);
 
-/** At the failure, with the likely cause open; otherwise at the end, where `t` is null. */
+/** Returns the initial state: at the failure with its likely cause open, or else at the end (`t` is null). */
 function opening(story) {
   if (!story.failure) return BLANK;
   const cause = story.findings[0];
   const object = story.objects[cause?.object]?.key ?? "";
-  // A narrow page shows one pane at a time, and begins with the cause.
+  // A narrow page shows one pane at a time, and starts with the cause.
   const isNarrow = matchMedia("(width < 900px)").matches;
   return {
     ...BLANK,
@@ -38,7 +38,7 @@ export function linkTo(place) {
   return `#${new URLSearchParams(set).toString().replaceAll("%2F", "/")}`;
 }
 
-/** The place, and `go(changes)`. Another object or view is a step for Back; moving in time is not. */
+/** Returns the navigation state and `go(changes)`. Only a new object or view adds a browser history entry. */
 export function usePlace(story) {
   const [place, setPlace] = useState(() => read(story));
   const latest = useRef(place);

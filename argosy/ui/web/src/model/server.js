@@ -1,9 +1,9 @@
-// The page's side of argosy/ui/server.py: the token, parts of the story as they come, and actions.
+// The client for argosy/ui/server.py. It handles the token, polls for new timeline data, and runs actions.
 
 const TOKEN = "argosy-token";
 
 export class Server {
-  /** Why the story no longer grows; empty while it does. */
+  /** Why updates have stopped, or an empty string while they continue. */
   trouble = "";
   onNews = () => {};
   #story;
@@ -12,7 +12,8 @@ export class Server {
 
   constructor(story) {
     this.#story = story;
-    // Out of the address at once, so that neither a copied link nor the history has it. Storage is by port.
+    // Remove the token from the URL at once, so that it is not in copied links or the history. localStorage is
+    // separate for each port.
     const given = new URLSearchParams(location.hash.slice(1)).get("token");
     if (given) {
       localStorage.setItem(TOKEN, given);
@@ -27,7 +28,7 @@ export class Server {
     if (this.#story.about.live) this.#follow();
   }
 
-  /** `{command}`, and with `run` also `{output, failed}`. Throws what the server refuses. */
+  /** Returns an action's `{command}`. With `run`, runs it and adds `{output, failed}`. Throws if it is rejected. */
   act(action, values, run) {
     return this.#ask(run ? "run" : "command", { method: "POST", body: JSON.stringify({ action, values }) });
   }
@@ -47,7 +48,7 @@ export class Server {
     const { parts, next, anew, actions, trouble } = await this.#ask(`story?from=${this.#next}`);
     if (anew) {
       location.reload();
-      throw new Error("The oldest part of the run made room for more. Loading again…");
+      throw new Error("The oldest data was dropped to stay within the size limit. Reloading…");
     }
     for (const part of parts) this.#story.add(part);
     this.#next = next;
@@ -58,7 +59,7 @@ export class Server {
   async #ask(path, options) {
     const headers = { Authorization: `Bearer ${this.#token}`, "Content-Type": "application/json" };
     const response = await fetch(path, { ...options, headers }).catch(() => {
-      throw new Error("argosy ui has ended. Start it again and open the address that it prints.");
+      throw new Error("Cannot reach argosy ui. Start it again and open the URL that it prints.");
     });
     if (!response.ok) throw new Error(await response.text());
     return response.json();

@@ -1,16 +1,16 @@
-// All that is known of a run, put together from the parts that argosy/ui/story.py makes.
-// Times are seconds since the beginning. Objects refer to each other by their index in `objects`.
+// The timeline data of a run, assembled from the parts that argosy/ui/story/story.py builds.
+// Times are seconds since the start. Objects refer to each other by their index in `objects`.
 
 import { keepIntegers, unpack } from "./packed.js";
 
 export class Story {
   about = {};
   end = 0;
-  /** Counts the parts, for whoever caches what follows from them. */
+  /** The number of parts added so far. Components use it as a cache key. */
   edition = 0;
   objects = [];
   byKey = new Map();
-  /** The objects by namespace and name, with numbers in their natural order. */
+  /** The objects sorted by namespace and name, with numbers in natural order. */
   sorted = [];
   changes = [];
   events = [];
@@ -25,7 +25,7 @@ export class Story {
   #looks = [];
   #texts = [];
   #packs = [];
-  /** How the objects look after the first `#applied` changes. */
+  /** Each object's display status after the first `#applied` changes. */
   #current = [];
   #applied = 0;
 
@@ -94,7 +94,7 @@ export class Story {
     this.changes.push(change);
   }
 
-  /** How each object looks at `t`. Only the changes between that and the moment last asked for are gone through. */
+  /** Returns each object's display status at `t`. Only the changes since the previous call's time are replayed. */
   looksAt(t) {
     const wanted = countUntil(this.changes, t);
     while (this.#applied !== wanted) {
@@ -105,7 +105,7 @@ export class Story {
     return this.#current.slice();
   }
 
-  /** The object after each of its changes; null where it was deleted. Only its own packs are opened. */
+  /** Returns the object after each of its changes, or null after a deletion. Only its own packs are decompressed. */
   async versions(object) {
     const versions = [];
     for (const number of new Set(object.changes.map((change) => change.pack))) {
@@ -118,7 +118,7 @@ export class Story {
   }
 }
 
-/** A copy with the field at `path` set to the only element of `value`, or removed if that is empty. */
+/** Returns a copy with the field at `path` set to the only element of `value`, or removed if `value` is empty. */
 function edited(body, [step, ...rest], value) {
   if (step === undefined) return value[0];
   if (Array.isArray(body)) return body.with(step, edited(body[step], rest, value));
@@ -127,12 +127,12 @@ function edited(body, [step, ...rest], value) {
   return copy;
 }
 
-/** `push(...more)` overflows the stack with a large recording. */
+/** Appends items one by one, because `push(...more)` overflows the stack with a large recording. */
 function append(list, more) {
   for (const item of more) list.push(item);
 }
 
-/** How many entries of a list in the order of time have happened at `t`. */
+/** Returns how many entries of a chronological list have happened by time `t`. */
 export function countUntil(entries, t) {
   let [low, high] = [0, entries.length];
   while (low < high) {

@@ -1,4 +1,4 @@
-// Times, counts and sizes as the page writes them.
+// Formats times, counts and sizes for display.
 
 export function clock(t, digits = 2) {
   const rounded = Number(t.toFixed(digits));

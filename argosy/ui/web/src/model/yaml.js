@@ -1,8 +1,8 @@
-// Two versions of an object as lines of YAML, each marked as kept (" "), removed ("-") or added ("+").
+// Diffs two versions of an object as YAML lines, each marked as unchanged (" "), removed ("-") or added ("+").
 
 const PLAIN = /^[A-Za-z_/][\w./@-]*(?:[ :=][\w./@=-]+)*$/;
 const KEYWORD = /^(?:true|false|null|yes|no|on|off|y|n)$/i;
-/** Several lines that a block scalar holds without further indicators. */
+/** Matches multi-line text that can be written as a plain YAML block scalar. */
 const BLOCK = /^\S.*\n(?:.*\n)*.+\n?$/;
 const NAMING = ["name", "type"];
 const FIRST = ["apiVersion", "kind", "metadata"];
@@ -11,7 +11,7 @@ const isMap = (value) => typeof value === "object" && value !== null && !Array.i
 const isBranch = (value) => typeof value === "object" && value !== null && Object.keys(value).length > 0;
 const own = (map, key) => (map && Object.hasOwn(map, key) ? map[key] : undefined);
 
-/** `[{mark, indent, key, value}]`. Either version may be undefined. With `brief`, only what leads to a difference. */
+/** Returns `[{mark, indent, key, value}]`. Either version may be undefined. `brief` omits unchanged fields. */
 export function compare(before, after, brief) {
   const lines = fields(before, after, "", brief);
   return lines.map((line) => ({ key: "", value: "", ...line }));
@@ -37,7 +37,7 @@ function fields(before, after, indent, brief, naming) {
   });
 }
 
-/** Items are paired by their name where each has its own, otherwise by their position. */
+/** Diffs two lists. Items are paired by name if all have distinct names, and otherwise by position. */
 function items(before = [], after = [], indent, brief) {
   const isNamedBy = (key) => (list) => new Set(list.map((item) => item?.[key]).filter(Boolean)).size === list.length;
   const naming = NAMING.find((key) => [before, after].every(isNamedBy(key)));
@@ -50,7 +50,7 @@ function items(before = [], after = [], indent, brief) {
   });
 }
 
-/** A field or, with the key "-", an item of a list. */
+/** Diffs one field, or one list item if the key is "-". */
 function entry(key, before, after, indent, brief, naming) {
   const mark = markOf(before, after);
   const value = after === undefined ? before : after;

@@ -1,4 +1,5 @@
-// Many nodes as a map: a tile for each node, a mark for each pod. A canvas, as 10,000 elements would not keep up.
+// Draws many nodes as a map with a tile per node and a mark per pod. It uses a canvas, because 10,000 DOM elements
+// would be too slow.
 
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { usePage } from "../model/place.js";
@@ -10,7 +11,7 @@ import { Pixels, pixelOf } from "./pixels.js";
 const COLOURS = ["sunken", "mark", "busy", "bad", "faint", "accent"];
 const PADDING = 2;
 const GAP = 2;
-/** Pods in a row of a tile, at most. */
+/** The maximum number of pods in one row of a tile. */
 const MAX_SIDE = 11;
 
 export function NodeMap({ tiles }) {
@@ -51,7 +52,7 @@ export function NodeMap({ tiles }) {
       style={{ height: `${grid.height}px` }}
       tabIndex={0}
       role="application"
-      aria-label={`Map of ${count(tiles.length, "node")}. The arrow keys open one after the other.`}
+      aria-label={`Map of ${count(tiles.length, "node")}. Use the arrow keys to select a node.`}
       title={look ? `${pointed.kind} ${pointed.name}, ${status(look)}` : ""}
       onPointerMove={(event) => setPointed(objectAt(event))}
       onClick={(event) => objectAt(event) && go({ object: objectAt(event).key })}
@@ -60,7 +61,7 @@ export function NodeMap({ tiles }) {
   );
 }
 
-/** Tiles are sized by the whole run's pods a node, not by this moment's, so the map keeps still while time moves. */
+/** Computes the grid. Tiles fit the most pods that any node has during the run, so the layout stays stable. */
 function gridOf(tiles, width, story) {
   const room = Math.max(4, story.about.most_pods);
   const side = Math.min(Math.ceil(Math.sqrt(room)), MAX_SIDE);
@@ -102,12 +103,12 @@ function draw(canvas, grid, tiles, moment, chosen, colours) {
       for (const by of [1, 2]) pixels.outline(colours.accent, left - by, top - by, wide + 2 * by, high + 2 * by);
     }
   });
-  // These are larger than their cells, and go on top of their neighbours.
+  // These marks are larger than their cells, so they are drawn last, over their neighbours.
   for (const stress of stressed) stress();
   canvas.getContext("2d").putImageData(pixels.image, 0, 0);
 }
 
-/** The theme's colours, as pixels. */
+/** Returns the theme's colours as pixel values. */
 function useColours() {
   const [switched, setSwitched] = useState();
   useLayoutEffect(() => {

@@ -1,4 +1,4 @@
-// Nodes with their pods: a card for each, or a map where there are many.
+// Shows nodes with their pods: one card per node, or a map if there are many nodes.
 
 import { usePage } from "../model/place.js";
 import { isDuring, lastUntil } from "../model/story.js";
@@ -37,7 +37,7 @@ export function Nodes() {
       )}
       {unplaced.length > 0 && (
         <div class="card unplaced">
-          <div class="row kind">Not on a node yet</div>
+          <div class="row kind">Unscheduled pods</div>
           <Pods pods={unplaced} />
         </div>
       )}
@@ -48,7 +48,7 @@ export function Nodes() {
 function NodeCard({ node, pods }) {
   const { story, moment, t } = usePage();
   const look = moment.look(node);
-  // The API learns of a crash only when the node's lease has run out; the supervisor knows at once.
+  // The API shows a crash only after the node's lease expires, but the supervisor notices it at once.
   const life = story.spans.processes.findLast((span) => span.name === node.name && span.t <= t);
   const isOff = life && !isDuring(life, t);
   const used = !isOff && lastUntil(story.usage, t)?.nodes[node.name];
@@ -80,7 +80,7 @@ function Meter({ name, text, share }) {
   );
 }
 
-/** How many nodes and pods are in which state; its shapes are those of the map. */
+/** The map's legend, with the number of nodes and pods in each state. */
 function Tally({ tiles }) {
   const { moment } = usePage();
   const [nodes, pods] = [new Map(), new Map()];

@@ -1,4 +1,4 @@
-// The cluster at a glance: faults in force, workloads, Services, nodes and processes.
+// The Overview tab: active faults, workloads, Services, nodes and processes.
 
 import { usePage } from "../model/place.js";
 import { isDuring } from "../model/story.js";
@@ -34,7 +34,7 @@ export function Overview() {
   );
 }
 
-/** The control plane; a node's processes are told by its card. */
+/** Shows the control plane's processes. A node's state is shown on its own card. */
 function Processes() {
   const { story, t } = usePage();
   const lives = story.spans.processes.filter((span) => span.t <= t && !span.node && !span.name.includes("/"));

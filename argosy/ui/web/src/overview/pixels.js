@@ -1,4 +1,4 @@
-// Shapes written straight into an image's pixels: for 10,000 marks that is several times quicker than `fillRect`.
+// Draws shapes directly into an image's pixels. For 10,000 marks, that is several times faster than `fillRect`.
 
 export class Pixels {
   constructor(width, height) {
@@ -30,7 +30,7 @@ export class Pixels {
   }
 }
 
-/** A colour such as `#1f58c7` as one pixel. */
+/** Converts a colour such as `#1f58c7` to a pixel value. */
 export function pixelOf(hex) {
   const bytes = [1, 3, 5].map((at) => parseInt(hex.slice(at, at + 2), 16));
   return new Uint32Array(Uint8Array.of(...bytes, 255).buffer)[0];

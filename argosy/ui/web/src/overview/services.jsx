@@ -1,4 +1,4 @@
-// Ingresses and Services, and what each leads to.
+// Shows Ingresses and Services with their backends.
 
 import { usePage } from "../model/place.js";
 import { Icon } from "../parts/icon.jsx";
@@ -10,7 +10,7 @@ const NOT_READY = { tone: "busy", word: "not ready" };
 
 export function Services() {
   const { moment, passes, place } = usePage();
-  // The cluster's own Services are the same in every run; they are shown to whoever asks for them.
+  // System Services are the same in every run, so they are shown only when a filter is set.
   const isAskedFor = (object) => !object.system || place.namespace || place.search;
   const all = [...moment.all("Ingress"), ...moment.all("Service")].filter((each) => passes(each) && isAskedFor(each));
   if (!all.length) return null;
@@ -36,7 +36,7 @@ export function Targets({ object }) {
   const nowhere = selector ? `No endpoints for ${selector}` : "No endpoints";
   return (
     <div class="chips targets">
-      <Icon name="arrow" label="leads to" />
+      <Icon name="arrow" label="routes to" />
       {!targets.length && <Status look={{ tone: "busy", word: nowhere }} />}
       <Some items={targets} limit={8} toneOf={({ ready }) => (ready ? "ok" : "busy")}>
         {({ object: target, address, ready }) =>

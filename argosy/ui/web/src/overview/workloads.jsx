@@ -1,4 +1,4 @@
-// Workloads and custom resources, each with the tree of what it owns.
+// Shows workloads and custom resources, each with the tree of objects that it owns.
 
 import { usePage } from "../model/place.js";
 import { Chip, ObjectLink, Status } from "../parts/links.jsx";
@@ -15,7 +15,7 @@ const ROOTS = [
   "ReplicationController",
 ];
 const BOOKKEEPING = ["EndpointSlice", "Endpoints", "ControllerRevision"];
-/** Owner references can form a circle. */
+/** The depth is limited, because owner references can form a cycle. */
 const MAX_DEPTH = 6;
 
 export function Workloads() {
@@ -27,7 +27,7 @@ export function Workloads() {
   const loose = moment.all("Pod").filter((pod) => isRoot(pod) && passes(pod));
   return (
     <Section title="Workloads">
-      {!roots.length && !loose.length && <p class="empty">No workloads at this moment.</p>}
+      {!roots.length && !loose.length && <p class="empty">No workloads at this time.</p>}
       <Some items={roots} limit={8} toneOf={(object) => moment.look(object).tone}>
         {(object) => (
           <div class="card" key={object.id}>
@@ -81,7 +81,7 @@ export function Row({ object, showsNamespace, isBare }) {
 export function Pods({ pods, prefix, limit = 8 }) {
   const { moment } = usePage();
   if (!pods.length) return null;
-  // Which of many are shown changes with every moment; their elements are then kept for whichever comes next.
+  // In a long list the visible pods change constantly, so key them by position to reuse their DOM elements.
   const keyOf = (pod, at) => (pods.length > limit ? at : pod.id);
   return (
     <div class="chips">

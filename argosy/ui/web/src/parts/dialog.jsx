@@ -1,4 +1,4 @@
-// A modal dialog. The browser keeps the focus in it, closes it on Escape, and gives the focus back.
+// A modal dialog. The browser traps the focus in it, closes it on Escape, and restores the focus afterwards.
 
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { IconButton } from "./icon.jsx";

@@ -1,4 +1,4 @@
-// The evidence of `argosy why`, which quotes a log as lines that begin with a bar.
+// Renders the evidence from `argosy why`, in which log lines start with "| ".
 
 const QUOTED = "| ";
 

@@ -1,7 +1,7 @@
-// The page's icons. Each tone has a shape of its own, so that no state is told by colour alone.
+// The icons. Each status has its own shape, so that no state is conveyed by colour alone.
 
 const RING = "M8 2.25a5.75 5.75 0 1 0 0 11.5a5.75 5.75 0 1 0 0-11.5";
-/** What is stroked, and what is filled. */
+/** The stroked path and the filled path of each icon. */
 const SHAPES = {
   ok: [`${RING}M5.5 8.2l1.8 1.8l3.2-3.8`],
   busy: [RING, "M8 4.5a3.5 3.5 0 0 1 0 7z"],

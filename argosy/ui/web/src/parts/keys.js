@@ -1,4 +1,4 @@
-// Shortcuts that work anywhere on the page, except where the key already has a meaning.
+// Global keyboard shortcuts. They are ignored where the key already has a meaning, such as in an input.
 
 import { useLayoutEffect, useRef } from "preact/hooks";
 

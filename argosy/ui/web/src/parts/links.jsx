@@ -1,10 +1,10 @@
-// The ways an object or a moment is named on the page; each leads to it.
+// Links that select an object or jump to a time.
 
 import { usePage } from "../model/place.js";
 import { clock, count, status } from "../model/words.js";
 import { Icon } from "./icon.jsx";
 
-/** The end of a generated name is what tells it from its siblings, so a chip that is too narrow cuts the middle. */
+/** How many final characters of a name are never truncated. They distinguish generated names from each other. */
 const TAIL = 5;
 
 export function ObjectLink({ object, tab, isBare }) {
@@ -41,7 +41,7 @@ export function Status({ look }) {
   );
 }
 
-/** A pod, or any small object: its name without `prefix`, and its state in words unless it is well. */
+/** A compact link to a pod or other object. It shows the name without `prefix`, and the status unless healthy. */
 export function Chip({ object, prefix = "", instead }) {
   const { moment, go, chosen } = usePage();
   const look = { ...(moment.look(object) ?? { tone: "bad", word: "missing" }), ...instead };

@@ -1,4 +1,4 @@
-// Hooks that follow the size of the window and of an element.
+// Hooks that track the size of the window and of an element.
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
@@ -12,13 +12,13 @@ export function useMedia(query) {
   return matches;
 }
 
-/** A ref for an element, and its width in pixels. */
+/** Returns a ref for an element, and the element's width in pixels. */
 export function useWidth() {
   const element = useRef();
   const [width, setWidth] = useState(0);
   useLayoutEffect(() => {
     const measure = () => element.current && setWidth(element.current.clientWidth);
-    // In the next frame, because what is drawn for the new width may resize the element again.
+    // Measure in the next frame, because rendering for the new width may resize the element again.
     const observer = new ResizeObserver(() => requestAnimationFrame(measure));
     observer.observe(element.current);
     measure();
@@ -27,7 +27,7 @@ export function useWidth() {
   return [element, width];
 }
 
-/** Scrolls a row's own list to it if it is out of sight; `scrollIntoView` would move every pane around it. */
+/** Scrolls a row into view within its own list. `scrollIntoView` would also scroll the surrounding panes. */
 export function reveal(row) {
   const list = row?.closest(".scroll");
   if (!list) return;

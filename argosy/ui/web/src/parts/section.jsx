@@ -1,4 +1,4 @@
-// A titled part of a pane, and lists that stay short however large the cluster is.
+// A titled section of a pane, and a list that stays short however large the cluster is.
 
 import { useState } from "preact/hooks";
 import { number } from "../model/words.js";
@@ -17,7 +17,7 @@ export function Section({ title, aside, children, class: name }) {
   );
 }
 
-/** The first `limit` items and a button for more. Where some are left out, `toneOf` lets the unwell go first. */
+/** Renders the first `limit` items and a button for more. If some are hidden, `toneOf` puts unhealthy ones first. */
 export function Some({ items, limit, toneOf, children: draw }) {
   const [shown, setShown] = useState(limit);
   if (items.length <= shown) return items.map(draw);

@@ -1,4 +1,4 @@
-// Tabs with their panel, as the WAI-ARIA pattern has them: one stop for Tab, arrows between them.
+// Tabs and their panel, following the WAI-ARIA pattern: one Tab stop, and arrow keys to switch tabs.
 
 import { useId } from "preact/hooks";
 

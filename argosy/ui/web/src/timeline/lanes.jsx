@@ -1,4 +1,4 @@
-// What the track shows. Entries are gathered by pixels, so a lane has few elements however long the run is.
+// The timeline's lanes. Entries are grouped by pixel, so a lane has few elements however long the run is.
 
 import { countUntil } from "../model/story.js";
 import { clock, count, status } from "../model/words.js";
@@ -11,7 +11,7 @@ const TICK_PX = 70;
 const MARK_PX = 14;
 const BAR_PX = 4;
 
-/** `[{id, name, body}]` for a scale of `{from, span, width}`. A lane without anything in the whole run is left out. */
+/** Returns the lanes as `[{id, name, body}]` for a scale of `{from, span, width}`. Empty lanes are omitted. */
 export function lanesOf(story, chosen, scale) {
   const { steps, faults, gaps } = story.spans;
   const parents = new Set(steps.map((step) => step.parent));
@@ -26,7 +26,7 @@ export function lanesOf(story, chosen, scale) {
     ["faults", "Faults", faults.length, () => bars(faults, scale, story.end, "fault")],
     ["gaps", "Not recorded", gaps.length, () => bars(gaps, scale, story.end)],
     ["restarts", "Restarts", story.restarts.length, () => marks(story.restarts, scale, "restart", tell)],
-    ["refusals", "Refused", refusals.length, () => marks(refusals, scale, "bad", tell)],
+    ["refusals", "Rejected", refusals.length, () => marks(refusals, scale, "bad", tell)],
     ["events", "Events", true, () => [marks(story.events, scale, "none", tell), marks(warnings, scale, "bad", tell)]],
     ["changes", "Changes", true, () => histogram(writes, scale)],
     ["chosen", chosen?.kind, true, () => chosen && [bars(states(chosen), scale, story.end), notches(chosen, scale)]],
@@ -78,7 +78,7 @@ function bars(spans, scale, end, icon) {
   });
 }
 
-/** `[{x, first, total}]`: the entries in each stretch of `pixels` that has some. */
+/** Groups entries into buckets that are `pixels` wide, and returns `[{x, first, total}]` for the non-empty ones. */
 function gathered(entries, { from, span, width }, pixels) {
   const found = [];
   let before = countUntil(entries, from - 1e-9);
@@ -121,7 +121,7 @@ function notches(object, scale) {
   ));
 }
 
-/** The stretches in which an object's status stayed the same. */
+/** Returns the periods during which an object's status stayed the same. */
 function states(object) {
   const spans = [];
   for (const { t, look } of object.changes) {

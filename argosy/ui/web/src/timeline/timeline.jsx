@@ -1,4 +1,4 @@
-// The bottom of the page: the controls, and the track on which time is dragged, played and zoomed.
+// The timeline at the bottom of the page: playback controls, and the track for seeking and zooming.
 
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { usePage } from "../model/place.js";
@@ -60,7 +60,7 @@ export function Timeline() {
     if (to !== undefined) seek(to);
   };
 
-  // The same elements as long as only the moment moves, which Preact then skips.
+  // Reuse the same elements while only the current time changes, so that Preact skips them.
   const lanes = useMemo(
     () => lanesOf(story, chosen, { from, span, width }),
     [story.edition, chosen, from, span, width],
@@ -96,7 +96,7 @@ export function Timeline() {
         )}
         {story.about.live && (
           <button class="button" aria-pressed={isLive} onClick={() => seek(story.end)}>
-            {isLive ? "Live" : "To now"}
+            {isLive ? "Live" : "Go live"}
           </button>
         )}
         <IconButton icon="minus" label="Zoom out" disabled={!isZoomed} onClick={() => zoom(1 / ZOOM)} />
@@ -135,7 +135,7 @@ export function Timeline() {
   );
 }
 
-/** The part of the run that the track shows. It turns the page when the moment leaves it. */
+/** Returns the time range that the track shows. The range moves when the current time leaves it. */
 function useRange(end, t) {
   const [range, setRange] = useState(null);
   const { from, span } = range ?? { from: 0, span: end };
