@@ -64,7 +64,7 @@ def call(folder: str, name: str, line: bytes = b"\n", timeout_s: float = TIMEOUT
 
 
 def call_all(folder: str) -> list[str]:
-    """Notify every process of a change to the recording, and return the names of those that have flushed their lines."""
+    """Notify every process of a change to the recording, and return the names of those that have flushed."""
     from concurrent.futures import ThreadPoolExecutor
 
     found = sorted(os.listdir(folder)) if os.path.isdir(folder) else []

@@ -46,7 +46,7 @@ def of_failure(past: Past, waits: Sequence[Wait], unwell_before: Collection[Trac
 
 
 def without_failure(past: Past) -> list[Suspect]:
-    """Return the problems that are worth showing even if no test failed: rejected writes, fighting writers and loops."""
+    """Return the problems worth showing even if no test failed: rejected writes, fighting writers and loops."""
     refusals = suspects.refusals(past, suspects.REPEATED)
     return _first(refusals, suspects.fights(past), suspects.churn(past), suspects.hot_loops(past))
 

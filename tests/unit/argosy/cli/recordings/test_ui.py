@@ -68,7 +68,7 @@ def test_the_token_is_not_on_the_browsers_command_line(tmp_path: Path, monkeypat
 
 def test_exported_html_is_private_and_redacts_older_recordings() -> None:
     first, *_ = Run().lines
-    for name, text in (("kept", "token=hunter2"), ("clean", "token=(left out)")):
+    for name, text in (("kept", "token=hunter2"), ("clean", "token=(redacted)")):
         file.write(name, [first, {"type": "log", "t": first["t"], "source": "stdout", "text": text}])
         Path(f"{name}.html").touch(mode=0o644)
         ui(name, "--html", f"{name}.html")
