@@ -68,8 +68,8 @@ def test_invalid_unicode_is_replaced_on_write(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("content", "said"),
     [
-        (b"apiVersion: v1\n", "is not a recording; `argosy record save FILE` writes one"),
-        (file.encode({**FIRST, "version": 2}), "of version 2, and this release reads version 1"),
+        (b"apiVersion: v1\n", "is not a recording; create one with `argosy record save FILE`"),
+        (file.encode({**FIRST, "version": 2}), "format version 2, but this release reads only version 1"),
         (file.encode(FIRST) + b"{oops\n", "damaged: line 2"),
         (file.encode(FIRST) + b'{"type":"change","t":2}\n', "damaged: line 2"),
         (file.encode(FIRST) + b'\n\n{"type":"log","t":2,"text":"x","pod":"a/b"}\n', "line 4: .* field `uid`"),
@@ -102,5 +102,5 @@ def test_recordings_from_earlier_releases_are_readable(archive: Path, name: str,
 
 def test_a_line_that_is_too_long_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "r").write_bytes(gzip.compress(file.encode(FIRST) + bytes(file.MAX_LINE_BYTES + 1), 1))
-    with pytest.raises(RecordingError, match="a line of more than 64 MiB"):
+    with pytest.raises(RecordingError, match="a line longer than 64 MiB"):
         list(file.read(tmp_path / "r"))

@@ -66,7 +66,7 @@ def test_a_cluster_of_this_machine_is_reached_by_its_sockets(tmp_path: Path, mon
         (pki / name).write_text(name)
     access = connecting.of_cluster("mine")
     assert (list(access.addresses), access.tls.key) == (sockets, b"admin.key")
-    with pytest.raises(ApiError, match="no cluster 'other' runs on this machine") as caught:
+    with pytest.raises(ApiError, match="cluster 'other' is not running on this machine") as caught:
         Client.from_cluster("other")
     assert caught.value.code == 503
 
@@ -83,13 +83,13 @@ def test_files_are_found_beside_the_kubeconfig(tmp_path: Path, monkeypatch: pyte
 @pytest.mark.parametrize(
     ("content", "message"),
     [
-        ([], "is no kubeconfig"),
+        ([], "is not a kubeconfig file"),
         ({}, "no current context"),
-        ({**config(), "current-context": "z"}, "there is no context 'z'"),
-        ({**config(), "clusters": None}, "there is no cluster 'c'"),
+        ({**config(), "current-context": "z"}, "context 'z' not found"),
+        ({**config(), "clusters": None}, "cluster 'c' not found"),
         ({**config(), "current-context": "y"}, "there is no user 'nobody'"),
-        (config("http://10.0.0.1"), "is no https URL"),
-        (config("https://10.0.0.1:port"), "is no https URL"),
+        (config("http://10.0.0.1"), "is not an https URL"),
+        (config("https://10.0.0.1:port"), "is not an https URL"),
         (config(cluster={"insecure-skip-tls-verify": True}), "insecure-skip-tls-verify is not supported"),
         (config(token="t"), "no client certificate"),
         (config(**{"client-certificate-data": "%", "client-key-data": data("k")}), "client-certificate-data"),
@@ -108,10 +108,10 @@ def test_unusable_kubeconfig_is_rejected(tmp_path: Path, content: object, messag
 
 
 def test_missing_or_malformed_kubeconfig_is_rejected(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match="cannot be read"):
+    with pytest.raises(ValueError, match="cannot read"):
         connecting.of_kubeconfig(str(tmp_path / "absent"), "")
     (tmp_path / "torn").write_text("a: [")
-    with pytest.raises(ValueError, match="cannot be read"):
+    with pytest.raises(ValueError, match="cannot read"):
         connecting.of_kubeconfig(str(tmp_path / "torn"), "")
 
 

@@ -132,7 +132,7 @@ async def test_exec_does_not_block_on_unread_stdin(_node: Node, client: Client, 
 @pytest.mark.parametrize(
     ("command", "code", "message"),
     [
-        ("hang", 504, "did not end within 2 s"),
+        ("hang", 504, "did not finish within 2 s"),
         ("lost", 503, "connection to the command was lost"),
         ("strange", 500, "the runtime is ill"),
         ("loud", 413, "wrote more than"),
@@ -154,7 +154,7 @@ async def test_interactive_exec_with_tty_and_resize(node: Node, client: Client, 
         await process.write(b"hello")
         output = aiter(process)
         assert await anext(output) == (1, b"hello")
-        with pytest.raises(RuntimeError, match="has not ended"):
+        with pytest.raises(RuntimeError, match="has not exited"):
             _ = process.exit_code
         await process.close_stdin()
         assert [item async for item in output] == []
@@ -162,7 +162,7 @@ async def test_interactive_exec_with_tty_and_resize(node: Node, client: Client, 
         await process.write(b"nobody reads this")
     assert node.resized == [{"Width": 80, "Height": 25}]
     assert (node.asked[-1]["tty"], node.asked[-1]["stderr"]) == (True, False)
-    with pytest.raises(TypeError, match="list of words"):
+    with pytest.raises(TypeError, match="list of arguments"):
         client.pods.open_exec("p", "cat")
 
 

@@ -36,11 +36,11 @@ def test_eventually_failure_reports_the_last_value_or_error(offline: Cluster) ->
     def nobody() -> bool:
         raise AssertionError("pods are left: ['a']")
 
-    with pytest.raises(AssertionError, match=r"nobody: not so after 0 s: pods are left: \['a'\]"):
+    with pytest.raises(AssertionError, match=r"nobody: timed out after 0 s: pods are left: \['a'\]"):
         offline.eventually(nobody, timeout_s=0)
-    with pytest.raises(AssertionError, match=r"all gone: not so after 0 s: \['a'\], not \[\]"):
+    with pytest.raises(AssertionError, match=r"all gone: timed out after 0 s: \['a'\], not \[\]"):
         offline.eventually(lambda: ["a"], equals=[], timeout_s=0, what="all gone")
-    with pytest.raises(AssertionError, match=r"not so after 0 s: KeyError\('status'\)"):
+    with pytest.raises(AssertionError, match=r"timed out after 0 s: KeyError\('status'\)"):
         offline.eventually(lambda: {}["status"], timeout_s=0)
 
 
@@ -190,10 +190,10 @@ def test_waiting_takes_the_conditions_of_kubectl(small: Small) -> None:
     def fails(condition: str, *flags: str, target: str = "pod/a") -> str:
         with pytest.raises(AssertionError) as failure:
             small.wait(target, condition, *flags, timeout_s=0)
-        return str(failure.value).partition("not so after 0 s: ")[2].partition("\n")[0]
+        return str(failure.value).partition("timed out after 0 s: ")[2].partition("\n")[0]
 
     assert fails("create") == fails("condition=Ready") == 'pods "a" not found'
-    assert fails("condition=Ready", "--all", target="pods") == "there are none"
+    assert fails("condition=Ready", "--all", target="pods") == "no matching objects found"
     small.wait("pod/a", "delete", timeout_s=0)
     small.put("pods", pod("a"))
     small.wait("pod/a", "create", timeout_s=0)
@@ -223,7 +223,7 @@ def test_waiting_takes_the_conditions_of_kubectl(small: Small) -> None:
     ],
 )
 def test_wait_accepts_kubectl_arguments(small: Small, said: str) -> None:
-    with pytest.raises(AssertionError, match="not so after 0 s"):
+    with pytest.raises(AssertionError, match="timed out after 0 s"):
         small.wait(*said.split(), "--timeout=0")
     small.put("pods", pod("a", "shop", ready="True"))
     small.wait(*said.split())
@@ -257,7 +257,7 @@ def test_wait_and_exec_pass_unsupported_arguments_to_kubectl(
 
 def test_a_deletion_that_hangs_says_what_is_left(small: Small) -> None:
     small.put("pods", pod("held", finalizers=["example.com/hold"]))
-    with pytest.raises(AssertionError, match=r"not so after 0.01 s: \['held'\]"):
+    with pytest.raises(AssertionError, match=r"timed out after 0.01 s: got \['held'\], expected \[\]"):
         small.delete("pod", "held", "--timeout=10ms")
 
 

@@ -13,7 +13,7 @@ def test_children_of_a_spawned_program_are_killed_with_it(tmp_path) -> None:
     os.mkfifo(pipe := tmp_path / "held")
     with Spawned(["sh", "-c", f"echo begun; sleep 999 >{pipe} & wait"], {}) as spawned:
         held = pipe.open()
-        assert spawned.summary().endswith("runs; its last lines:\n    begun")
+        assert spawned.summary().endswith("is still running; last lines of output:\n    begun")
     with held:
         assert select.select([held], [], [], 30)[0] and held.read() == ""
     assert "ran until it was stopped" in spawned.summary()
@@ -25,7 +25,7 @@ def test_summary_shows_exit_status_and_last_lines() -> None:
     with Spawned([sys.executable, "-c", program], {}) as spawned:
         spawned.process.wait()
     head, *lines = spawned.summary().splitlines()
-    assert "was ended by signal 9" in head
+    assert "was killed by signal 9" in head
     assert len(lines) == 15 and lines[-2:] == ["    9998", "    \ufffd\\x1b[2Jend"]
     assert spawned.output().startswith("0\n1\n")
     spawned.discard()

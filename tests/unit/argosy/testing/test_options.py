@@ -32,4 +32,7 @@ def test_projects_own_option_is_not_overridden(pytester: pytest.Pytester) -> Non
 
 def test_a_wrong_choice_in_the_configuration_is_named(pytester: pytest.Pytester) -> None:
     pytester.makeini("[pytest]\nargosy_keep = sometimes")
-    assert "argosy_keep = sometimes: failed, always, never are" in pytester.runpytest_inprocess().stderr.str()
+    assert (
+        "argosy_keep = sometimes is not supported; use one of failed, always, never"
+        in pytester.runpytest_inprocess().stderr.str()
+    )

@@ -45,7 +45,7 @@ def test_feed_returns_new_parts_and_the_reason_it_stopped(lines: list[dict]) -> 
     feed = followed([], lines[:4], lines[4:])
     assert [len(part["objects"]) for part in parts(feed, 0)] == [2, 0]
     assert [part["texts"] for part in parts(feed, 1)] == [["data.n: 1 → 2", "data.n: 2 → 3"]]
-    assert feed.parts(2, 60)["trouble"] == "The cluster's recording cannot be read: it is gone"
+    assert feed.parts(2, 60)["trouble"] == "Cannot read the cluster's recording: it is gone"
 
 
 def test_feed_restarts_from_the_current_state_at_its_size_limit(

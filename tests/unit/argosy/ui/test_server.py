@@ -96,9 +96,9 @@ def test_the_page_has_no_data_and_cannot_be_framed(server: Server) -> None:
     [
         ({**SCALE, "action": "delete"}, "no action 'delete'"),
         ({"action": "heal", "values": {}}, "no action 'heal'"),
-        ({**SCALE, "values": {**SCALE["values"], "replicas": "three"}}, "Replicas: a whole number is needed"),
-        ({**SCALE, "values": {**SCALE["values"], "replicas": 3}}, "Replicas: a whole number is needed"),
-        ({"action": "cordon", "values": {"name": "--all"}}, "name: a name is needed"),
+        ({**SCALE, "values": {**SCALE["values"], "replicas": "three"}}, "Replicas: expected a whole number"),
+        ({**SCALE, "values": {**SCALE["values"], "replicas": 3}}, "Replicas: expected a whole number"),
+        ({"action": "cordon", "values": {"name": "--all"}}, "name: expected a name"),
         (["scale"], "Expected `object`"),
     ],
 )
@@ -110,4 +110,4 @@ def test_invalid_action_is_rejected_with_400(server: Server, ran: Path, body: ob
 
 def test_a_recording_cannot_be_changed() -> None:
     with serving(None) as server:
-        assert ask(server, "/run", SCALE)[:2] == (403, "This is a recording: nothing can be changed.")
+        assert ask(server, "/run", SCALE)[:2] == (403, "This is a recording, so it is read-only.")

@@ -14,18 +14,18 @@ from tests.unit.argosy.why.objects import NOW, crashing, deployment, make, node,
 def test_identical_pod_failures_in_a_deployment_are_reported_once() -> None:
     logs = {LogKey("shop", "web-1-0", "app"): ["no database"]}
     assert str(told(*deployment(crashing(1), crashing(1), running()), logs=logs)).splitlines() == [
-        "deployment/web in shop is not well: 1 of 3 pods ready",
-        "  Cause: pod/web-1-0 and 1 more like it: container app crashes with exit code 1 (a general error)",
+        "deployment/web in shop is unhealthy: 1 of 3 pods ready",
+        "  Cause: pod/web-1-0 and 1 more: container app crashes with exit code 1 (general error)",
         "    state: waiting (CrashLoopBackOff), 3 restarts",
         "    log:",
         "    | no database",
-        "  Next: read its whole log",
+        "  Next: read its full log",
         "    kubectl logs pod/web-1-0 -c app --previous -n shop",
     ]
 
 
 def test_healthy_deployment_is_reported_healthy() -> None:
-    assert str(told(*deployment(running()))) == "deployment/web in shop is well: 1 of 1 pod ready"
+    assert str(told(*deployment(running()))) == "deployment/web in shop is healthy: 1 of 1 pod ready"
     assert unwell(Snapshot([*deployment(running()), node()], now=NOW)) == []
 
 
@@ -35,7 +35,7 @@ def test_root_cause_comes_first_and_is_reported_once() -> None:
     lost, web, crashed = unwell(Snapshot(objects, now=NOW), "shop")
     assert [each.subject for each in (lost, web, crashed)] == ["node/node-1", "deployment/web", "pod/a"]
     assert lost.findings[0].command == "argosy status"
-    assert str(web).splitlines()[1:] == ["  Cause: node/node-1: it has stopped reporting (see above)"]
+    assert str(web).splitlines()[1:] == ["  Cause: node/node-1: its kubelet has stopped reporting status (see above)"]
 
 
 def test_identical_failures_of_unowned_pods_are_reported_once() -> None:

@@ -16,7 +16,7 @@ from tests.unit.argosy.why.objects import crashing, event, pod, told
         ("\x1b]0;title\x07", r"\x1b]0;title\x07"),
         ("a\rb\x9b2J\u202e", r"a\rb\x9b2J\u202e"),
         ("two\nlines\tund Größe", "two lines und Größe"),
-        ("\x00" * 9999, r"\x00" * (MAX_LINE_CHARS // 4) + " [cut]"),
+        ("\x00" * 9999, r"\x00" * (MAX_LINE_CHARS // 4) + " [truncated]"),
     ],
     ids=range(5),
 )

@@ -99,7 +99,7 @@ async def test_a_node_that_does_not_answer_costs_only_the_log() -> None:
     api = Api([pod(state=crashing(1)), node()], {"log": None})
     began_s = asyncio.get_running_loop().time()
     told = await live.why(api, api.objects[0])
-    assert told.findings and told.gaps == ("the log of pod/web: its node did not answer in time",)
+    assert told.findings and told.gaps == ("the log of pod/web: its node did not respond in time",)
     assert asyncio.get_running_loop().time() - began_s < live.TIMEOUT_S
 
 
@@ -117,7 +117,7 @@ async def test_given_object_is_explained_when_the_api_is_unavailable() -> None:
         assert asyncio.get_running_loop().time() - began_s <= live.TIMEOUT_S + 0.01
         assert "exit code 1" in told.findings[0].cause and told.gaps
         (whole,) = await live.unwell(api, "shop")
-        assert str(whole).startswith("namespace/shop could not be judged") and not whole.is_well
+        assert str(whole).startswith("namespace/shop was not checked") and not whole.is_well
 
 
 @scene(virtual_time)
@@ -125,7 +125,7 @@ async def test_forbidden_object_is_reported_as_neither_missing_nor_healthy() -> 
     forbidden = errors.status_error(403, "Forbidden", "no")
     held = pod(state=waiting("CreateContainerConfigError"), container={"envFrom": [{"secretRef": {"name": "a"}}]})
     told = await live.why(Api([held, node()], {"Secret": forbidden}), held)
-    assert "does not exist" not in str(told) and told.gaps == ("secret/a: you are not allowed to",)
+    assert "does not exist" not in str(told) and told.gaps == ("secret/a: permission denied",)
     objects = deployment(running(), readyReplicas=1)
     objects.append(make("Service", "web", spec={"selector": {"app": "web", "a": "b"}}))
     for each in (objects[0], objects[-1]):

@@ -137,7 +137,7 @@ def test_events_logs_and_why_escape_terminal_sequences(show: Show) -> None:
     assert show("logs web --at 6s") == ["5.000s first start"]
     assert show("logs pod/web") == [r"10.000s no <config>\x1b[2J"], "of a pod that is gone"
     told = "\n".join(show("why pod/web --at 15s"))
-    assert told.startswith("pod/web is not well") and "no <config>" in told and "\x1b" not in told
+    assert told.startswith("pod/web is unhealthy") and "no <config>" in told and "\x1b" not in told
     assert "does not exist" in "\n".join(show("why pod/web"))
 
 

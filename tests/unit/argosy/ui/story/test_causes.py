@@ -31,7 +31,7 @@ def test_conflicting_writers_are_listed_once_before_their_symptoms() -> None:
     for turn in range(60):
         run.patch(2 + turn / 10, key, ("one", "other")[turn % 2], data={"mode": "ba"[turn % 2]})
     first, second = causes(run)
-    assert first == "one and other fight over data.mode"
+    assert first == "one and other are fighting over data.mode"
     assert "app" in second
 
 
@@ -40,7 +40,7 @@ def test_reverted_change_is_a_cause() -> None:
     key = run.create(1, "ConfigMap", "settings", data={"mode": "a"})
     run.patch(2, key, "kubectl", data={"mode": "b"})
     run.patch(3, key, "operator", data={"mode": "a"})
-    assert causes(run) == ["operator undid what kubectl wrote to data.mode"]
+    assert causes(run) == ["operator reverted a change by kubectl to data.mode"]
 
 
 def test_a_hot_loop_is_noticed_without_a_failure_too() -> None:
@@ -55,7 +55,7 @@ def test_create_delete_loop_is_a_cause() -> None:
     run = begun()
     for turn in range(4):
         run.delete(2 + turn, run.create(1.5 + turn, "Secret", f"tls-x{turn}", metadata={"generateName": "tls-"}))
-    assert causes(run) == ["Secret tls-* is deleted and created again and again"]
+    assert causes(run) == ["Secret tls-* is repeatedly deleted and recreated"]
 
 
 def test_unbounded_creation_is_a_cause() -> None:
@@ -71,7 +71,7 @@ def test_rejected_request_is_a_cause_unless_routine_or_later_successful() -> Non
     refuse(run, 2, 403, "services/default/b")
     run.create(3, "Service", "b", "operator", spec={"type": "ExternalName", "externalName": "b"})
     refuse(run, 4, 403)
-    assert causes(run) == ["The API refuses to let operator create secrets"]
+    assert causes(run) == ["The API server rejects requests by operator to create secrets"]
 
 
 def test_a_fault_counts_shortly_before_the_failure_only() -> None:
@@ -90,7 +90,7 @@ def test_dependent_that_ignores_its_owners_change_is_a_cause() -> None:
     run.create(2, "ConfigMap", "other", "operator", owner=owner, data={"count": 1})
     run.patch(3, owner, spec={"size": 2})
     run.patch(4, owner, spec={"colour": "blue"})
-    assert causes(run) == ["ConfigMap paint did not follow a change of Widget w"]
+    assert causes(run) == ["ConfigMap paint was not updated after Widget w changed"]
 
 
 def test_logged_error_comes_before_a_missing_reaction() -> None:
@@ -115,7 +115,10 @@ def test_custom_resource_condition_comes_after_its_cause() -> None:
     refuse(run, 1, 422)
     complaint = {"conditions": [{"type": "Ready", "status": "False", "reason": "NoCertificate"}]}
     run.patch(3, run.create(2, "Widget", "w", spec={}), "operator", status=complaint)
-    assert causes(run) == ["The API refuses to let operator create secrets", "Ready is False: NoCertificate"]
+    assert causes(run) == [
+        "The API server rejects requests by operator to create secrets",
+        "Ready is False: NoCertificate",
+    ]
 
 
 def test_a_rollout_and_a_leader_election_are_no_suspects() -> None:

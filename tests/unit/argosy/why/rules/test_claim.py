@@ -19,7 +19,7 @@ def test_pvc_waiting_for_first_consumer_is_healthy() -> None:
 
 def test_a_provisioner_that_does_nothing_is_named() -> None:
     (finding,) = told(claim("ebs"), make("StorageClass", "ebs", provisioner="disk.test")).findings
-    assert finding.cause == "the provisioner disk.test of its class ebs has made no volume"
+    assert finding.cause == "provisioner disk.test of StorageClass ebs has not provisioned a volume"
 
 
 def test_each_volume_says_why_it_does_not_fit() -> None:
@@ -27,7 +27,7 @@ def test_each_volume_says_why_it_does_not_fit() -> None:
     spec = {"capacity": {"storage": "9Gi"}, "claimRef": {"namespace": "a", "name": "b"}, **MODES}
     taken = make("PersistentVolume", "taken", spec=spec, status={"phase": "Released"})
     evidence = told(claim(""), small, taken).findings[0].evidence
-    assert evidence[-2:] == ("pv/small: requested PV is too small", "pv/taken: Released, for the claim a/b")
+    assert evidence[-2:] == ("pv/small: requested PV is too small", "pv/taken: Released, claimed by PVC a/b")
 
 
 def test_terminating_pvc_names_the_pod_that_uses_it() -> None:

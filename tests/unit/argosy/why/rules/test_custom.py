@@ -31,7 +31,7 @@ def test_a_status_of_an_older_generation() -> None:
         metadata={"generation": 3},
         status={"conditions": [condition("Ready", observedGeneration=2)]},
     )
-    assert told(stale).findings[0].evidence == ("its generation is 3, its status is of generation 2",)
+    assert told(stale).findings[0].evidence == ("its generation is 3, but its observedGeneration is 2",)
 
 
 def test_no_status_is_a_fault_only_where_the_kind_has_one() -> None:
@@ -57,7 +57,7 @@ def test_cause_in_a_dependent_comes_before_the_owners_condition() -> None:
     objects[0]["metadata"] = make("Deployment", "web", owner=database)["metadata"]
     assert [each.reason for each in told(database, *objects).findings] == [Reason.CRASH, Reason.CONDITION]
     database["status"] = {"ready": 0}
-    assert told(database, *objects).summary == "the trouble is in what it owns"
+    assert told(database, *objects).summary == "an object that it owns is unhealthy"
 
 
 def test_owner_reference_cycle_is_tolerated() -> None:

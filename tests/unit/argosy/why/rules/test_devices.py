@@ -45,9 +45,9 @@ def test_devices_are_counted_by_reason_for_rejection() -> None:
         resource_slice("t", "d", pool="p", of=2),
     )
     assert told(claiming("p", "c"), claim("c", option(2, has("kind", "x"))), allocated("half"), *offered) == [
-        "no node has the devices that it asks for",
+        "no node has the devices that it requests",
         f"the pool {DRIVER}/p is being updated: it has 1 of 2 slices",
-        "request r0 wants 2 of the class gpu; of 5 devices: 1 overlapped by partitions in use, 1 in use, "
+        "request r0 needs 2 of class gpu; of 5 devices: 1 overlapped by partitions in use, 1 in use, "
         "1 tainted heat, 1 free, 1 not selected; at most 1 on one node",
     ]
 
@@ -58,7 +58,7 @@ def test_missing_claim_template_class_or_driver_is_named() -> None:
     assert told(claim("c", option(deviceClassName="gpus")))[0] == "its DeviceClass gpus does not exist"
     pod = claiming("p")
     pod["spec"]["containers"][0]["resources"]["requests"] = {"example.com/gpu": "1"}
-    assert told(pod)[1] == "no ResourceSlice offers a device to any node: is the driver running?"
+    assert told(pod)[1] == "no ResourceSlice publishes a device for any node: is the driver running?"
 
 
 def test_allocatable_claim_is_healthy_and_selector_errors_are_quoted() -> None:

@@ -51,7 +51,7 @@ def test_volumes_that_no_container_uses_are_not_blamed() -> None:
 def test_a_driver_that_is_not_registered_is_named() -> None:
     finding = of_pod(MANAGED, make("CSINode", "node-1", spec={"drivers": [{"name": "other"}]}))
     assert finding.cause == "its volume data needs the CSI driver disk.test, which is not registered on node-1"
-    assert finding.evidence == ("registered there: other",)
+    assert finding.evidence == ("drivers registered on that node: other",)
 
 
 @pytest.mark.parametrize(
@@ -69,7 +69,7 @@ def test_a_pod_that_has_what_it_needs_is_only_starting(others: tuple[dict, ...])
 def test_failing_and_unresponsive_attachers_are_distinguished() -> None:
     failing = of_pod(MANAGED, REGISTERED, attachment(attachError={"message": "no slot"}))
     assert (failing.cause, failing.evidence) == ("its volume data is not attached to node-1", ("disk.test: no slot",))
-    assert "has not answered" in of_pod(MANAGED, REGISTERED, attachment()).evidence[0]
+    assert "has not responded" in of_pod(MANAGED, REGISTERED, attachment()).evidence[0]
     going = attachment("node-2", {"deletionTimestamp": ago(5)}, detachError={"message": "busy"})
     assert of_pod(MANAGED, REGISTERED, going).evidence == ("disk.test: busy",)
 
@@ -82,7 +82,7 @@ def test_multi_attach_suggests_deleting_the_old_pod_or_tainting_its_node() -> No
         pod("old", spec={**USES, "nodeName": "node-2"}),
     )
     finding = of_pod(*elsewhere, node("node-2"))
-    assert finding.cause == "its volume data is attached to node-2, and can be on one node only"
+    assert finding.cause == "its volume data is attached to node-2 and can be attached to only one node"
     assert finding.command == "kubectl delete pod/old -n shop"
     command = "kubectl taint node node-2 node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
     assert of_pod(*elsewhere, node("node-2", "Unknown")).command == command
@@ -91,17 +91,21 @@ def test_multi_attach_suggests_deleting_the_old_pod_or_tainting_its_node() -> No
 @pytest.mark.parametrize(
     ("state", "type_", "cause"),
     [
-        ("", "", "nothing has begun to make its volume grow"),
-        ("ControllerResizeInProgress", "Resizing", "its volume is growing"),
-        ("ControllerResizeInProgress", "ControllerResizeError", "its volume fails to grow"),
-        ("ControllerResizeInfeasible", "ControllerResizeError", "its volume cannot grow that much"),
-        ("NodeResizePending", "FileSystemResizePending", "its volume has grown, and its file system has not yet"),
+        ("", "", "the expansion of its volume has not started"),
+        ("ControllerResizeInProgress", "Resizing", "its volume is being expanded"),
+        ("ControllerResizeInProgress", "ControllerResizeError", "expanding its volume failed"),
+        ("ControllerResizeInfeasible", "ControllerResizeError", "its volume cannot be expanded to that size"),
+        (
+            "NodeResizePending",
+            "FileSystemResizePending",
+            "its volume has been expanded, but its file system has not been resized yet",
+        ),
     ],
 )
 def test_pending_pvc_expansion_is_explained(state: str, type_: str, cause: str) -> None:
     growing = bound("2Gi", allocatedResourceStatuses={"storage": state}, conditions=[condition(type_)])
     (finding,) = told(growing).findings
-    assert (finding.cause, finding.evidence[0]) == (cause, "it asks for 2Gi and has 1Gi")
+    assert (finding.cause, finding.evidence[0]) == (cause, "it requests 2Gi and has 1Gi")
 
 
 def test_pending_volume_attributes_class_change_is_explained() -> None:
@@ -115,8 +119,8 @@ def test_pending_volume_attributes_class_change_is_explained() -> None:
 @pytest.mark.parametrize(
     ("source", "name", "cause"),
     [
-        (make("Database", "s"), "t", "it is to be filled from database.example.com/t, which does not exist"),
-        (make("Database", "s"), "s", "no populator has filled it from database.example.com/s yet"),
+        (make("Database", "s"), "t", "its data source database.example.com/t does not exist"),
+        (make("Database", "s"), "s", "no volume populator has populated it from database.example.com/s yet"),
     ],
 )
 def test_a_claim_that_waits_for_a_populator(source: dict, name: str, cause: str) -> None:

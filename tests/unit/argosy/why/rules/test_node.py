@@ -16,7 +16,7 @@ def test_disk_pressure_and_cordon_are_both_reported() -> None:
     pressed = node("node-1", "True", condition("DiskPressure", message="low"), spec={"unschedulable": True})
     pressure, cordon = told(pressed).findings
     assert (pressure.cause, pressure.evidence) == (
-        "it is short of disk space",
+        "it is low on disk space",
         ("DiskPressure has been True for 30s: low",),
     )
     assert cordon.command == "kubectl uncordon node-1"
@@ -24,7 +24,7 @@ def test_disk_pressure_and_cordon_are_both_reported() -> None:
 
 def test_invalid_static_pod_manifest_is_named() -> None:
     explanation = told(node(), event(node(), "FailedValidation", "/m/web.yaml line 2: no YAML"))
-    assert explanation.summary == "Ready; 5s ago its agent said of static pods: /m/web.yaml line 2: no YAML"
+    assert explanation.summary == "Ready; 5s ago its kubelet reported a static pod error: /m/web.yaml line 2: no YAML"
 
 
 def test_static_pod_advice_points_to_its_node_and_events_use_its_uid() -> None:

@@ -138,7 +138,7 @@ def test_missing_secret_key_is_reported_without_data_or_optional_refs() -> None:
     held = pod(state=waiting("CreateContainerConfigError"), container={"env": env})
     explanation = told(held, make("Secret", "login", data={"user": "c2VzYW1l"}))
     assert [each.cause for each in explanation.findings] == ["Secret login has no key pass"]
-    assert "there is: user" in str(explanation) and "c2VzYW1l" not in repr(explanation)
+    assert "available: user" in str(explanation) and "c2VzYW1l" not in repr(explanation)
 
 
 def test_an_evicted_pod_and_a_readiness_gate() -> None:
@@ -155,13 +155,13 @@ def test_topology_affinity_error_is_explained() -> None:
     said = "Pod was rejected: Resources cannot be allocated with Topology locality"
     status = {"phase": "Failed", "reason": "TopologyAffinityError", "message": said}
     (finding,) = told(pod(state={"state": ended(137)}, status=status)).findings
-    assert "are not free on the same NUMA nodes" in finding.cause and finding.evidence == (said,)
+    assert "are not available on the same NUMA nodes" in finding.cause and finding.evidence == (said,)
 
 
 def test_a_pod_that_hangs_in_deletion_on_a_dead_node_blames_the_node() -> None:
     hanging = pod(metadata={"deletionTimestamp": ago(60)})
     (finding,) = told(hanging, node(ready="Unknown")).findings
-    assert (finding.subject, finding.cause) == ("node/node-1", "it has stopped reporting")
+    assert (finding.subject, finding.cause) == ("node/node-1", "its kubelet has stopped reporting status")
 
 
 def unscheduled(said: str, **spec) -> dict:
@@ -174,9 +174,9 @@ def test_each_scheduling_failure_reason_lists_its_nodes() -> None:
     waits = unscheduled("1 Insufficient cpu, 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable")
     tainted = node("node-2", spec={"taints": [{"key": "gpu", "value": "yes", "effect": "NoSchedule"}]})
     (finding,) = told(waits, node(), tainted, node("node-3", spec={"unschedulable": True})).findings
-    assert finding.cause == "0 of 3 nodes can take it"
+    assert finding.cause == "0 of 3 nodes can run it"
     assert finding.evidence == (
-        "1 node: Insufficient cpu (it requests 1500m, more than other pods' requests have left)",
+        "1 node: Insufficient cpu (it requests 1500m, more than is left after other pods' requests)",
         "1 node: untolerated taint(s) (gpu=yes:NoSchedule on node-2)",
         "1 node: unschedulable (cordoned: node-3)",
     )
@@ -199,7 +199,7 @@ def test_a_cluster_without_nodes() -> None:
 @pytest.mark.parametrize(
     ("egress", "said"),
     [
-        ([], "blocks all its outgoing traffic, DNS too"),
+        ([], "blocks all its outgoing traffic, including DNS"),
         ([{"to": [{"podSelector": {}}]}], "blocks its DNS lookups"),
         ([{"ports": [{"port": 53}]}], "blocks its DNS lookups"),
         ([{"to": [{"namespaceSelector": {}}], "ports": [{"port": 53, "protocol": "UDP"}]}], "limits its outgoing"),

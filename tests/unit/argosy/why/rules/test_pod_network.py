@@ -17,7 +17,7 @@ def bare() -> dict:
 def test_pod_waiting_for_cni_blames_the_missing_or_crashing_plugin() -> None:
     held = pod(state=waiting("ContainerCreating"))
     (finding,) = told(held, bare()).findings
-    assert "no network plug-in has put a configuration into its /etc/cni/net.d" in finding.cause
+    assert "no CNI plugin has written a configuration to /etc/cni/net.d" in finding.cause
     (finding,) = told(held, bare(), pod("flannel", crashing(1), spec=AGENT)).findings
     assert finding.command == "argosy why pod/flannel -n shop"
 
@@ -32,7 +32,7 @@ def test_cni_mode_that_the_kernel_lacks_is_named() -> None:
         asking = {"env": [{"name": "CALICO_IPV4POOL_IPIP", "value": mode}]}
         return told(pod("calico", crashing(1), container=asking, spec=AGENT), bare()).findings[0].cause
 
-    assert cause("Always") == "it asks for IPIP, which its node's kernel lacks"
+    assert cause("Always") == "it enables IPIP, which its node's kernel does not support"
     assert "crashes" in cause("Never")
 
 
@@ -41,7 +41,7 @@ def test_a_capability_that_the_machine_lacks_is_not_blamed_on_the_command() -> N
         "CrashLoopBackOff", lastState=ended(128, "StartError", message="capset: Operation not permitted")
     )
     (finding,) = told(pod("cilium", refused, spec=AGENT), bare()).findings
-    assert "lacks a capability that it adds" in finding.advice
+    assert "lacks a capability that the container adds" in finding.advice
 
 
 def test_a_node_that_blocks_its_pods_is_the_cause_for_itself_and_for_them() -> None:

@@ -74,9 +74,9 @@ def test_network_policies_are_additive_and_match_the_target_port(port: dict, is_
 
 def test_network_policy_that_matches_no_client_is_mentioned() -> None:
     clients = policy("some", {"from": [{"podSelector": {"matchLabels": {"app": "client"}}}]})
-    assert "only pods with app=client in shop, and there are none" in told(service(), pod(), clients).summary
+    assert "only from pods with app=client in shop, and no such pods" in told(service(), pod(), clients).summary
     client = pod("client", metadata={"labels": {"app": "client"}})
-    assert "there are none" not in told(service(), pod(), clients, client).summary
+    assert "no such pods" not in told(service(), pod(), clients, client).summary
 
 
 def ingress(*, served: bool = True, **more) -> dict:

@@ -29,23 +29,23 @@ def cause(*objects: dict) -> str:
 
 def test_each_way_of_not_being_ready_has_its_cause() -> None:
     assert told(monday(status={"readyToUse": True})).is_well
-    assert cause(monday("dta"), DATA) == "its claim dta does not exist"
-    assert cause(monday(), DATA) == "no snapshot controller has seen it"
-    assert cause(monday(status=BOUND), content()) == "argosy.io/local-path has not taken it yet"
+    assert cause(monday("dta"), DATA) == "its PVC dta does not exist"
+    assert cause(monday(), DATA) == "no snapshot controller has processed it"
+    assert cause(monday(status=BOUND), content()) == "argosy.io/local-path has not taken the snapshot yet"
     down = make("Node", "node-1", status={"conditions": [{"type": "Ready", "status": "Unknown"}]})
-    assert cause(monday(status=BOUND), content(), down) == "its data are on node-1, which is not Ready"
+    assert cause(monday(status=BOUND), content(), down) == "its data is on node-1, which is not Ready"
     (finding,) = told(RESTORED, DATA, monday(status={"error": {"message": "no room"}})).findings
     assert (finding.cause, finding.evidence) == ("it cannot be taken", ("no room",))
 
 
 def test_a_data_source_that_does_not_exist_is_named() -> None:
     other = make("VolumeSnapshot", "mondays") | VERSION
-    assert cause(RESTORED, other) == "its data source, the VolumeSnapshot monday, does not exist"
+    assert cause(RESTORED, other) == "its data source, VolumeSnapshot monday, does not exist"
 
 
 def test_terminating_snapshot_or_pvc_names_what_blocks_it() -> None:
-    assert cause(monday(metadata=DELETED), RESTORED) == "pvc/restored is still to be made of it"
+    assert cause(monday(metadata=DELETED), RESTORED) == "it is still the data source of pvc/restored"
     going = content(deletionTimestamp=ago(60))
     assert cause(monday(metadata=DELETED, status=BOUND), going).endswith("has not removed its data yet")
     held = make("PersistentVolumeClaim", "data", metadata={**DELETED, "finalizers": [snapshots.CLAIM_PROTECTION]})
-    assert cause(held, monday()) == "volumesnapshot/monday is still to be made of it"
+    assert cause(held, monday()) == "it is still the data source of volumesnapshot/monday"

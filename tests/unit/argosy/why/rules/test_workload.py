@@ -25,7 +25,7 @@ SELECTOR = {"selector": {"matchLabels": {"app": "web"}}}
 
 def test_stuck_rollout_is_unhealthy_although_old_pods_are_ready() -> None:
     explanation = told(*deployment(running(), waiting("ErrImagePull"), replicas=1, updatedReplicas=1))
-    assert explanation.summary == "1 of 1 pod ready, but the rollout is not done: 1 old pod left"
+    assert explanation.summary == "1 of 1 pod ready, but the rollout is not complete: 1 old pod left"
     assert [each.reason for each in explanation.findings] == [Reason.IMAGE]
 
 
