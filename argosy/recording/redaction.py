@@ -75,7 +75,7 @@ def is_suspect(encoded: bytes) -> bool:
 
 
 def scrub(value: Any, level: int = 0) -> Any:
-    """Return a JSON value with its credentials redacted. `level` is how deeply the value was nested in JSON strings."""
+    """Return a JSON value with credentials redacted. `level` is how deeply it was nested in JSON strings."""
     if isinstance(value, str):
         return _scrub_text(value, level)
     if isinstance(value, list):

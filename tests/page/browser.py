@@ -86,4 +86,4 @@ def side(page: Page) -> Locator:
     """What is the left pane on a wide page and the first view on a narrow one."""
     if page.viewport_size["width"] >= 900:
         return page.get_by_role("complementary", name="What happened")
-    return view(page, re.compile("Cause|Waiting"))
+    return view(page, re.compile("Cause|Not ready"))

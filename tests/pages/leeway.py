@@ -26,7 +26,7 @@ LEEWAY: dict[str, tuple[str, ...]] = {
         r"^ +([\d.]+ s  for .*)",  # by which components there are
         r"^etcd-(\d) leads term (\d+)",
     ),
-    "first-test": (r"state: (.*)", r"pod/hello-\w+-\w+( and 1 more like it): ", r"test_a_website_answers-(\w+)"),
+    "first-test": (r"state: (.*)", r"pod/hello-\w+-\w+( and 1 more): ", r"test_a_website_answers-(\w+)"),
     "images": (r"MiB +(node-1)$",),
     "ingress": (_APPLIED,),
     "networking": (_APPLIED,),

@@ -26,7 +26,7 @@ _OPS: Final[dict[str, Op]] = {"create": "created", "update": "changed", "delete"
 
 @dataclass(eq=False, slots=True)
 class Track:
-    """One object of a recording, followed by its key. An object that is deleted and recreated keeps the same entry."""
+    """One object of a recording, tracked by key. An object that is deleted and recreated keeps its entry."""
 
     id: int
     key: str

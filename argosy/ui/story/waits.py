@@ -58,7 +58,7 @@ def moments(times: Sequence[float], objects: int) -> set[float]:
 
 
 def waiting(snapshot: why.Snapshot, tracks: Tracks) -> list[Wait]:
-    """Return the unhealthy objects in a snapshot, most likely cause first. `tracks` must be at the snapshot's moment."""
+    """Return the unhealthy objects in a snapshot, most likely cause first. `tracks` must match its time."""
     unwell = why.unwell(snapshot)
     if not unwell:
         return []

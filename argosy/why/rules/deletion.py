@@ -66,10 +66,9 @@ def _stuck_on_node(snapshot: Snapshot, pod: JsonObject) -> Finding | None:
     return Finding(Reason.NODE, subject(pod), cause, (), *next_step)
 
 
-def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
-    """Return what blocks the deletion of the object itself."""
+def _storage_in_use(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
+    """Return a finding if a PVC, PV or VolumeAttributesClass cannot be deleted because it is still in use."""
     held = meta.finalizers(obj)
-    wait = "wait for it", about(snapshot, "wait", obj, "--for=delete")
     if storage.PVC_PROTECTION in held:
         by_claim = snapshot.index("Pod", meta.namespace(obj), storage.pod_claim_names)
         if users := by_claim.get(meta.name(obj)):
@@ -81,25 +80,26 @@ def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
     if storage.PV_PROTECTION in held and (ref := meta.spec(obj).get("claimRef")):
         command = snapshot.kubectl(ref.get("namespace", ""), "delete", f"pvc/{ref.get('name')}")
         cause = f"it is still bound to PVC {ref.get('namespace')}/{ref.get('name')}"
-        return [
-            Finding(
-                Reason.FINALIZER,
-                subject(obj),
-                cause,
-                (),
-                "delete the PVC, which also removes the volume and its data",
-                command,
-            )
-        ]
+        advice = "delete the PVC, which also removes the volume and its data"
+        return [Finding(Reason.FINALIZER, subject(obj), cause, (), advice, command)]
     if storage.VAC_PROTECTION in held:
         everything = [*snapshot.all("PersistentVolumeClaim"), *snapshot.all("PersistentVolume")]
         if users := [each for each in everything if meta.name(obj) in storage.attributes_classes(each)]:
             next_step = (
-                ("move their PVCs to another VolumeAttributesClass"),
+                "move their PVCs to another VolumeAttributesClass",
                 snapshot.kubectl("", "get", "pvc", "--all-namespaces"),
             )
             cause = f"it is still used by {listed(map(subject, users))}"
             return [Finding(Reason.FINALIZER, subject(obj), cause, (), *next_step)]
+    return []
+
+
+def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
+    """Return what blocks the deletion of the object itself."""
+    held = meta.finalizers(obj)
+    wait = "wait for it", about(snapshot, "wait", obj, "--for=delete")
+    if in_use := _storage_in_use(snapshot, obj):
+        return in_use
     if (copying := volume_snapshot.held(snapshot, obj)) is not None:
         return [copying]
     is_stopping = kind_of(obj) == "Pod" and meta.status(obj).get("phase") == "Running"
@@ -118,16 +118,8 @@ def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
         advice = "start the controller that owns the finalizer, or remove the finalizer to skip its cleanup"
         command = merge_patch(snapshot, obj, {"metadata": {"finalizers": rest or None}})
         evidence = (f"other finalizers: {listed(others[1:])}" if others[1:] else "",)
-        return [
-            Finding(
-                Reason.FINALIZER,
-                subject(obj),
-                f"finalizer {others[0]} blocks its deletion",
-                evidence,
-                advice,
-                command,
-            )
-        ]
+        cause = f"finalizer {others[0]} blocks its deletion"
+        return [Finding(Reason.FINALIZER, subject(obj), cause, evidence, advice, command)]
     reports = meta.status(obj).get("conditions") if kind_of(obj) == "Namespace" else None
     said = [each for each in reports or () if each.get("status") == "True"]
     messages = tuple(str(each.get("message") or "") for each in said)

@@ -68,7 +68,7 @@ def finding(container: Container) -> Finding:
         next_step = "check the image name; a private image needs a Secret that is listed in imagePullSecrets", command
     elif image.startswith("localhost:") and reason != "ErrImageNeverPull":
         next_step = (
-            ("check that the local registry is running, and push the image"),
+            "check that the local registry is running, and push the image",
             f"docker push {shlex.quote(image)}",
         )
     elif near := _meant(tagged, there):

@@ -63,7 +63,7 @@ def of_claim(snapshot: Snapshot, claim: JsonObject) -> list[Finding]:
     if snapshot.lacks(kind, space, name):
         evidence = (hint(name, snapshot.names(kind, space)),)
         next_step = (
-            ("create it, or recreate the PVC with another data source"),
+            "create it, or recreate the PVC with another data source",
             snapshot.kubectl(space, "get", kind.lower()),
         )
         cause = f"its data source, {kind} {name}, does not exist"
@@ -95,7 +95,7 @@ def held(snapshot: Snapshot, obj: JsonObject) -> Finding | None:
         waiting += snapshot.index(KIND, space, _awaited_claim).get(meta.name(obj), ())
     if waiting:
         next_step = (
-            ("it will be removed once that object is ready or deleted"),
+            "it will be removed once that object is ready or deleted",
             snapshot.why(space, subject(waiting[0])),
         )
         cause = f"it is still the data source of {listed(map(subject, waiting))}"

@@ -157,6 +157,6 @@ def test_pytest_plugin_works_without_root(user: User, tmp_path: Path) -> None:
     done = user.type(*line, check=False)
     assert re.search(r"\b2 failed, 1 passed, 1 error in", done.stdout), done.stdout
     assert "was run" not in done.stdout
-    assert "without root, `cluster` was an API only" in done.stdout
+    assert "not running as root, so `cluster` was API-only" in done.stdout
     skipped = user.type(*line, "--argosy-containers=skip").stdout
     assert re.search(r"\b1 passed, 3 skipped in", skipped), skipped

@@ -95,21 +95,21 @@ def test_failure_is_explained_and_logs_are_kept_on_a_reused_cluster(project: Pat
     said = typed(project, "--keep-cluster", "--cluster-name", name, "-k", "not killed")
     assert "3 failed, 1 passed, 1 deselected, 1 xfailed" in said, said
     waits, asserts = (said.split(f"_ {test} _")[1].split("\n___")[0] for test in ("test_waits", "test_asserts"))
-    assert waits.count("pod/web is not well") == asserts.count("pod/web is not well") == 1, said
+    assert waits.count("pod/web is unhealthy") == asserts.count("pod/web is unhealthy") == 1, said
     assert "disk=none" in waits and "clusters.py" not in waits
-    assert "ended with exit code 3; its last lines:\n    /" in asserts
+    assert "exited with code 3; last lines of output:\n    /" in asserts
     folders = kept(project)
     assert set(folders) == {"test_waits", "test_asserts"}
-    assert f"Logs are kept in {folders['test_waits']}" in waits
-    assert "pod/web is not well" in (folders["test_asserts"] / "report.txt").read_text()
+    assert f"Logs were saved to {folders['test_waits']}" in waits
+    assert "pod/web is unhealthy" in (folders["test_asserts"] / "report.txt").read_text()
     assert (folders["test_asserts"] / "spawned-1.log").read_text().endswith("kubeconfig\n")
     assert "web" in (folders["test_waits"] / "cluster/objects/pods.txt").read_text()
-    assert f"The recording opens in a browser: {folders['test_waits']}/recording.html" in waits
+    assert f"Open the recording in a browser: {folders['test_waits']}/recording.html" in waits
     assert_recorded(folders)
-    assert f"`argosy down --name {name}` removes it" in said
+    assert f"`argosy down --name {name}` deletes it" in said
 
     said = typed(project, f"--cluster-name={name}", "-k", "asserts", "--argosy-keep=never")
-    assert "pod/web is not well" in said and "are kept" not in said, "it is the cluster of the first run"
+    assert "pod/web is unhealthy" in said and "were saved" not in said, "it is the cluster of the first run"
     assert set(kept(project)) == {"test_waits"}
     assert "1 passed" in typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-keep=always")
     assert set(kept(project)) == {"test_waits", "test_passes"}
@@ -120,7 +120,7 @@ def test_failure_is_explained_and_logs_are_kept_on_a_reused_cluster(project: Pat
         "recording.jsonl.gz",
     ]
     assert name in clusters() and not recording.is_on(Layout(name))
-    assert "is an API only" in typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-cluster=nodes")
+    assert "is API-only" in typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-cluster=nodes")
 
 
 def test_leftovers_of_earlier_runs_are_cleaned_up(project: Path) -> None:

@@ -35,15 +35,15 @@ def why(user: User, *words: str) -> tuple[int, str]:
     ("words", "code", "said"),
     [
         ("", 0, "Everything is healthy in the namespace shop"),
-        (f"Deployments.v1.apps WEB --name {NAME}", 0, "deployment/web in shop is well: 1 of 1 pod ready"),
+        (f"Deployments.v1.apps WEB --name {NAME}", 0, "deployment/web in shop is healthy: 1 of 1 pod ready"),
         ("po,svc -A", 0, "All pods and services are healthy in the cluster."),
         (f"deploy/web -n default --context argosy-{NAME}", 1, "argosy why deployment/web -n shop\n"),
         ("-n shpo", 1, "did you mean shop?"),
-        ("pod/a,b=c", 1, "it does not exist\n    there is: web-"),
+        ("pod/a,b=c", 1, "it does not exist\n    available: web-"),
         ("pod/..", 1, "it does not exist"),
         ("deplyment/web", 2, "no resource type deplyment; did you mean deployment?"),
         ("pod/web -A", 2, "cannot be combined with -n or an object name"),
-        ("--name other", 2, "no cluster 'other' runs"),
+        ("--name other", 2, "cluster 'other' is not running"),
     ],
 )
 def test_why_output_and_exit_code_for_each_argument_form(user: User, words: str, code: int, said: str) -> None:
@@ -70,7 +70,7 @@ def test_why_with_a_view_only_token_reports_what_it_cannot_check(user: User) -> 
     user.kubectl("config", "set-context", "viewer", f"--cluster=argosy-{NAME}", "--user=viewer", "--namespace=shop")
     assert why(user, "deploy/web", "--context", "viewer")[0] == 0
     code, printed = why(user, "--context", "viewer")
-    assert code == 2 and "could not be judged" in printed and "you are not allowed to" in printed, printed
+    assert code == 2 and "was not checked" in printed and "permission denied" in printed, printed
 
 
 def test_why_finds_a_cluster_by_name_without_a_kubeconfig(user: User) -> None:

@@ -19,9 +19,13 @@ from tests.root import ROOT
 
 NAMESPACE = "page"
 OPERATORS = {
-    "banner": ("ConfigMap daily did not follow a change of Website daily", "ConfigMap daily", "Monday"),
-    "capacity": ("fight over spec.replicas", "Deployment shop", "tier-controller"),
-    "readiness": ("refuses to let website-operator update websites.example.com/status", "Website blog", "403"),
+    "banner": ("ConfigMap daily was not updated after Website daily changed", "ConfigMap daily", "Monday"),
+    "capacity": ("are fighting over spec.replicas", "Deployment shop", "tier-controller"),
+    "readiness": (
+        "rejects requests by website-operator to update websites.example.com/status",
+        "Website blog",
+        "403",
+    ),
 }
 """Each with the likely cause, the object that it leads to, and what is seen there."""
 
@@ -114,7 +118,7 @@ def follow_the_rollout(page: Page) -> None:
     expect(inspector(page).get_by_role("insertion").last).to_contain_text("restartedAt")
     status, seen = inspector(page).locator(".status"), []
     while "3/3 ready, updating" not in seen or seen[-1] != "3/3 ready":
-        inspector(page).get_by_role("button", name="Its next change").click()
+        inspector(page).get_by_role("button", name="Next version").click()
         seen.append(status.text_content())
     expect(view(page, "Overview")).to_contain_text("0/0 ready")
 
@@ -133,7 +137,7 @@ def test_web_ui_of_a_failed_test_names_the_operator_bug(browser: Browser, tmp_pa
         with opened(browser, html.as_uri(), width) as page:
             first = page.get_by_role("article").first
             expect(first.get_by_role("heading")).to_contain_text(cause)
-            expect(side(page)).to_contain_text("not so after")
+            expect(side(page)).to_contain_text("timed out after")
             first.get_by_role("button", name=culprit).click()
             expect(inspector(page)).to_contain_text(seen)
             view(page, "Overview")

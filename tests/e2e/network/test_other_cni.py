@@ -97,7 +97,7 @@ def test_nodes_and_pods_report_the_missing_cni_plugin(bare: Cluster) -> None:
     bare.apply(pod("near", "node-1"))
     bare.eventually(lambda: "NetworkNotReady" in {item["reason"] for item in bare.get("events")["items"]})
     said = run([*ARGOSY, "why", "pod/near", "--name", bare.name], check=False).stdout
-    assert "no network plug-in has put a configuration into its /etc/cni/net.d" in said
+    assert "no CNI plugin has written a configuration to /etc/cni/net.d" in said
 
 
 def test_pods_on_a_third_party_cni_and_the_control_plane_reach_each_other(plugged: Cluster) -> None:

@@ -49,7 +49,7 @@ CASES = [
     Case("pods po/no-registry", "cannot pull its image localhost:1/shop:1", "No registry listens", "docker push"),
     Case(
         "pods po/bad-image-name",
-        "invalid image: Shop/API:1",
+        "invalid image name: Shop/API:1",
         "InvalidImageName",
         "set image pod/bad-image-name",
         True,
@@ -72,37 +72,52 @@ CASES = [
     Case(
         "placement deploy/too-large", "0 of 3 nodes can", "3 nodes: Insufficient memory (it requests 4Ti", "edit dep"
     ),
-    Case("placement po/no-such-node", "0 of 3 nodes can", "none has broken.test/disk=ssd", "label node", True),
+    Case("placement po/no-such-node", "0 of 3 nodes can", "no node has broken.test/disk=ssd", "label node", True),
     Case("placement po/gated", "scheduling gate broken.test/approval", "", '"schedulingGates":null', True),
-    Case("placement po/other-scheduler", "the scheduler volcano", "it was created", "delete pod/other-scheduler"),
+    Case("placement po/other-scheduler", "its scheduler volcano", "it was created", "delete pod/other-scheduler"),
     Case("placement ds/nowhere", "no node is eligible", "broken.test/gpu=true", "get nodes --show-labels"),
-    Case("placement po/no-claim", "its claim uploads does not exist", "no-volume", "get pvc"),
-    Case("placement pvc/no-volume", "no volume fits it", "it asks for 9Ti", "get pv,storageclasses"),
+    Case("placement po/no-claim", "its PVC uploads does not exist", "no-volume", "get pvc"),
+    Case("placement pvc/no-volume", "no PersistentVolume matches it", "it requests 9Ti", "get pv,storageclasses"),
     Case(
         "placement sts/no-class", "StorageClass localpath does not", "mean local-path?", "delete statefulset/no-class"
     ),
     Case(
-        "quota deploy/over-quota", "ResourceQuota small has no room", "needs requests.memory=128Mi", "resourcequota/"
+        "quota deploy/over-quota", "would exceed ResourceQuota small", "needs requests.memory=128Mi", "resourcequota/"
     ),
     Case("quota deploy/no-account", "ServiceAccount deployer does not exist", "no pod can", "create serviceaccount"),
     Case(
         "security deploy/privileged", "Pod Security level baseline", "privileged=true", "edit deployment/privileged"
     ),
-    Case(
-        "webhook deploy/guarded", "webhook guard.broken.test cannot be reached", '"guard" not found', "/broken-guard"
-    ),
+    Case("webhook deploy/guarded", "webhook guard.broken.test is unreachable", '"guard" not found', "/broken-guard"),
     Case("network svc/wrong-port", "its targetPort 8000 is not a port", "declares 8080/TCP", '"value":8080', True),
-    Case("network svc/wrong-port-name", "its targetPort www names no port", "8080/TCP (http)", '"value":8080', True),
+    Case(
+        "network svc/wrong-port-name",
+        "its targetPort www does not match any named port",
+        "8080/TCP (http)",
+        '"value":8080',
+        True,
+    ),
     Case("network svc/idle", "deployment/idle is scaled to 0", "", "scale deployment/idle --replicas=1", True),
     Case("network svc/locked", "NetworkPolicy deny-all blocks all", "no ingress rule", "edit networkpolicy/deny-all"),
     Case(
-        "network ing/private", "only-web keeps the ingress controller", "pods with app=web", "networkpolicy/only-web"
+        "network ing/private",
+        "only-web blocks traffic from the ingress controller",
+        "pods with app=web",
+        "networkpolicy/only-web",
     ),
     Case("network ing/no-class", "IngressClass traefik does not exist", "nginx", '"ingressClassName":"nginx"', True),
     Case("network ing/no-service", "its Service webb does not exist", "did you mean web?", '"value":"web"', True),
-    Case("network ing/no-port", "its Service web has no port 8080", "it has 80", '{"number":80}', True),
-    Case("network ing/no-secret", "TLS Secret shop-tls does not exist", "do not trust", "create secret tls", True),
-    Case("deletion ns/broken-deletion", "the finalizer broken.test/backup holds it", "", "patch configmap/held"),
+    Case("network ing/no-port", "its Service web has no port 8080", "the Service's ports: 80", '{"number":80}', True),
+    Case(
+        "network ing/no-secret",
+        "TLS Secret shop-tls does not exist",
+        "an untrusted certificate",
+        "create secret tls",
+        True,
+    ),
+    Case(
+        "deletion ns/broken-deletion", "finalizer broken.test/backup blocks its deletion", "", "patch configmap/held"
+    ),
 ]
 
 
@@ -174,7 +189,10 @@ def test_healthy_service_is_reported_healthy(broken: Cluster) -> None:
     broken.eventually(lambda: told(broken, "network svc/private").is_well)
     done = why(broken, "SVC", "Private", "-n", "broken-network")
     assert done.returncode == 0
-    assert "is well: 1 of 1 pod behind it ready; NetworkPolicy only-web lets in only pods with app=web" in done.stdout
+    assert (
+        "is healthy: 1 of 1 backend pod ready; NetworkPolicy only-web allows traffic only from pods with app=web"
+        in done.stdout
+    )
 
 
 def test_every_suggested_command_works(broken: Cluster, tmp_path_factory: pytest.TempPathFactory) -> None:

@@ -87,7 +87,7 @@ def test_files_are_found_beside_the_kubeconfig(tmp_path: Path, monkeypatch: pyte
         ({}, "no current context"),
         ({**config(), "current-context": "z"}, "context 'z' not found"),
         ({**config(), "clusters": None}, "cluster 'c' not found"),
-        ({**config(), "current-context": "y"}, "there is no user 'nobody'"),
+        ({**config(), "current-context": "y"}, "user 'nobody' not found"),
         (config("http://10.0.0.1"), "is not an https URL"),
         (config("https://10.0.0.1:port"), "is not an https URL"),
         (config(cluster={"insecure-skip-tls-verify": True}), "insecure-skip-tls-verify is not supported"),

@@ -38,7 +38,7 @@ def test_eventually_failure_reports_the_last_value_or_error(offline: Cluster) ->
 
     with pytest.raises(AssertionError, match=r"nobody: timed out after 0 s: pods are left: \['a'\]"):
         offline.eventually(nobody, timeout_s=0)
-    with pytest.raises(AssertionError, match=r"all gone: timed out after 0 s: \['a'\], not \[\]"):
+    with pytest.raises(AssertionError, match=r"all gone: timed out after 0 s: got \['a'\], expected \[\]"):
         offline.eventually(lambda: ["a"], equals=[], timeout_s=0, what="all gone")
     with pytest.raises(AssertionError, match=r"timed out after 0 s: KeyError\('status'\)"):
         offline.eventually(lambda: {}["status"], timeout_s=0)
@@ -201,7 +201,7 @@ def test_waiting_takes_the_conditions_of_kubectl(small: Small) -> None:
     small.wait("pod/a", "jsonpath={.status.phase}=Running", timeout_s=0)
     small.wait("pod/a", "jsonpath={.status.restarts}=2", timeout_s=0)
     small.wait("pod/a", "jsonpath={.status.none.deeper}=", timeout_s=0)
-    assert fails("delete") == "left: a"
+    assert fails("delete") == "still present: a"
     small.put("pods", pod("b", ready="True"))
     assert fails("condition=Ready", "--all", target="pod") == "a: phase Running, Ready=False"
     small.wait("pod/b", "condition=Ready", timeout_s=0)

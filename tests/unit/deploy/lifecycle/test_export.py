@@ -117,4 +117,4 @@ def test_credentials_are_removed_and_only_the_owner_can_read_the_rest(broken: La
     copied = folder / "pods/node-1/shop_web_1/app"
     assert gzip.decompress((copied / "0.log.1.gz").read_bytes()) == (copied / "0.log").read_bytes()
     assert (copied / "0.log").read_text().endswith("stdout F ok\n")
-    assert (folder / "processes/etcd-1.log").read_bytes() == b"\xff started with --token=(left out) -v"
+    assert (folder / "processes/etcd-1.log").read_bytes() == b"\xff started with --token=(redacted) -v"

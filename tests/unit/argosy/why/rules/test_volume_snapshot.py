@@ -35,7 +35,7 @@ def test_each_way_of_not_being_ready_has_its_cause() -> None:
     down = make("Node", "node-1", status={"conditions": [{"type": "Ready", "status": "Unknown"}]})
     assert cause(monday(status=BOUND), content(), down) == "its data is on node-1, which is not Ready"
     (finding,) = told(RESTORED, DATA, monday(status={"error": {"message": "no room"}})).findings
-    assert (finding.cause, finding.evidence) == ("it cannot be taken", ("no room",))
+    assert (finding.cause, finding.evidence) == ("the snapshot cannot be taken", ("no room",))
 
 
 def test_a_data_source_that_does_not_exist_is_named() -> None:
