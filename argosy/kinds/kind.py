@@ -19,24 +19,24 @@ from argosy.objects.types import JsonObject
 ALL_VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
 
 Default = Callable[[JsonObject], None]
-"""Fills in missing fields in place. The caller passes a private copy of the object."""
+"""A hook that changes an object in place, such as to fill in defaults. The caller passes a private copy."""
 Validate = Callable[[JsonObject], list[FieldError]]
 Warnings = Callable[[JsonObject], list[str]]
-"""Returns warnings for the client about a valid object, such as for deprecated or ineffective fields."""
+"""A hook that returns warnings about a valid object, such as for deprecated or ineffective fields."""
 ValidateUpdate = Callable[[JsonObject, JsonObject], list[FieldError]]
-"""Takes (new, old) and returns errors for forbidden changes. It runs in addition to `validate` of the new object."""
+"""A hook that takes (new, old) and returns errors for forbidden changes. It runs in addition to `validate`."""
 PrepareCreate = Callable[[JsonObject], None]
 """The registry strategy for create: drops the status and sets server-controlled fields, in place."""
 PrepareUpdate = Callable[[JsonObject, JsonObject], None]
-"""Takes (new, old) and restores in place what an update of the main resource must not change, such as the status."""
+"""A hook that takes (new, old) and restores in place what a normal update must not change, such as the status."""
 PrepareStatus = Callable[[JsonObject, JsonObject, str], None]
-"""Takes (new, old, current time) and restores in place what a status update must not change."""
+"""A hook that takes (new, old, current time) and restores in place what a status update must not change."""
 PrepareDelete = Callable[[JsonObject, str], None]
-"""Takes (object, current time) when deletion starts, and records in place the cleanup that must happen first."""
+"""A hook that takes (object, current time) when deletion starts, and records in place the cleanup to do first."""
 GracePeriod = Callable[[JsonObject, int | None], int]
-"""Takes (object, requested grace period) and returns the effective deletion grace period, both in seconds."""
+"""A hook that takes (object, requested grace period) and returns the effective grace period, in seconds."""
 Complete = Callable[[JsonObject], bool]
-"""Adds fields that earlier releases omitted to a stored object, in place. Returns whether any were missing."""
+"""A hook that adds, in place, fields that earlier releases did not store. It returns whether any were missing."""
 FieldGetter = Callable[[JsonObject], str]
 Convert = Callable[[JsonObject], JsonObject]
 
@@ -122,7 +122,10 @@ def keep_status(new: JsonObject, old: JsonObject) -> None:
 
 
 OWN_METADATA = ("annotations", "finalizers", "generateName", "labels", "ownerReferences")
-"""The client-writable metadata. Use it as `status_keeps_metadata` if a status update may change only the status."""
+"""The metadata fields that clients can write.
+
+Pass this as `status_keeps_metadata` for kinds whose status updates must not change any metadata.
+"""
 
 
 def delete_at_once(_obj: JsonObject, _now: str) -> None:
@@ -216,7 +219,10 @@ class Kind:
     prepare_status_update: PrepareStatus = take_status
     prepare_delete: PrepareDelete = delete_at_once
     mark_terminating: Default = keep
-    """Changes an object in place after it is marked for deletion. All but its metadata is shared with the old one."""
+    """A hook that changes an object in place once it is marked for deletion, such as to set its phase.
+
+    Everything except the metadata is shared with the old object, so replace nested values instead of editing them.
+    """
     holds_deletion: Callable[[JsonObject], bool] = holds_nothing
     """Returns whether a deleted object must remain although its metadata has no finalizers."""
     status_keeps_metadata: tuple[str, ...] = ()

@@ -27,7 +27,7 @@ STANDARD_COUNTED = frozenset(
         "services.loadbalancers",
     }
 )
-"""The other resource names without a domain, which nodes and quotas use."""
+"""The standard resource names that nodes and quotas use but containers cannot request, such as `pods`."""
 _WHOLE = STANDARD_COUNTED - {"storage"}
 HUGE_PAGES_PREFIX = "hugepages-"
 NATIVE_DOMAIN = "kubernetes.io/"

@@ -18,7 +18,10 @@ MAX_PARALLELISM = 100_000
 MAX_FAILED_INDEXES = 100_000
 MANY_COMPLETIONS = 100_000
 MAX_FOR_MANY = 10_000
-"""The limit on parallelism and maxFailedIndexes with backoffLimitPerIndex and over `MANY_COMPLETIONS` completions."""
+"""The cap on parallelism and maxFailedIndexes for large Jobs.
+
+It applies to a Job that sets backoffLimitPerIndex and has more than `MANY_COMPLETIONS` completions.
+"""
 MAX_RULES = 20
 MAX_EXIT_CODES = 255
 MAX_PATTERNS = 20

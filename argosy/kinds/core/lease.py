@@ -39,7 +39,10 @@ def _check_strategy(strategy: str) -> list[FieldError]:
 
 
 _COORDINATED: Final = ("strategy", "preferredHolder")
-"""The fields of coordinated leader election, which Argosy lacks. As upstream by default, new Leases drop them."""
+"""The Lease fields for coordinated leader election, which Argosy does not implement.
+
+They are dropped from new Leases, as upstream does by default.
+"""
 
 
 def prepare_create(obj: JsonObject) -> None:

@@ -18,7 +18,10 @@ ORDER = (
     ("min", "default", "default", "min", ("min", "default")),
     ("default", "max", "default", "max", ("default", "max")),
 )
-"""Ordering rules, as (lower field, higher field, field to report, field to quote, both names in the message)."""
+"""Pairs of LimitRange fields in which the first must not exceed the second, such as min and max.
+
+Each entry is (lower field, higher field, field to report, field to quote, both names in the message).
+"""
 
 
 def default(obj: JsonObject) -> None:

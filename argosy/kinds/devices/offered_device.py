@@ -32,7 +32,7 @@ ATTRIBUTES: Final = ("bool", "int", "string", "version")
 LISTS: Final = ("bools", "ints", "strings", "versions")
 """The list-valued attribute fields. They are not enabled in any release yet, so upstream drops them."""
 MAPPINGS: Final = "nodeAllocatableResourceMappings"
-"""Another unreleased field that upstream drops."""
+"""A device field of an unreleased feature, which is dropped on write, as upstream does."""
 OWN_PLACE: Final = "`perDeviceNodeSelection` is set to true in the ResourceSlice spec"
 ONE_PLACE: Final = f"exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {OWN_PLACE}"
 NO_PLACE: Final = f"`nodeName`, `nodeSelector` and `allNodes` can only be set if {OWN_PLACE}"
@@ -149,7 +149,11 @@ def shown(fields: list[str]) -> str:
 
 
 def validate_own_place(device: JsonObject, path: str, *, wanted: bool) -> list[FieldError]:
-    """Validate a device's own node selection: required if `wanted` (perDeviceNodeSelection), else forbidden."""
+    """Validate a device's nodeName, nodeSelector and allNodes.
+
+    Exactly one is required if `wanted` is true, which means that the slice sets perDeviceNodeSelection. Otherwise all
+    are forbidden.
+    """
     if not wanted:
         given = any(device.get(field) is not None for field in ("nodeName", "nodeSelector", "allNodes"))
         return [invalid_value(path, None, NO_PLACE)] if given else []

@@ -221,7 +221,10 @@ def as_counted(node: JsonObject, settings: Settings, gpu_label: str) -> JsonObje
 
 
 def is_healthy(nodes: Iterable[JsonObject], settings: Settings, now_s: float) -> bool:
-    """Return whether few enough nodes are unready to trust that the nodes, not the reporting, are at fault."""
+    """Return whether the number of unready nodes is low enough for autoscaling to continue.
+
+    When many nodes are unready, the fault is more likely in status reporting than in the nodes.
+    """
     total = unready = 0
     for node in nodes:
         total += 1

@@ -37,7 +37,7 @@ class Unlooked:
     condition: str
     """The condition that the upstream controller sets on every object, whatever the outcome."""
     within_s: float
-    """The longest that a controller takes to set it, allowing for one that is still being installed."""
+    """The longest that a controller takes to set `condition`, allowing for one that is still being installed."""
     what_helps: str
 
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 MAX_EXPONENT: Final = 100
-"""Weights are relative to a reference time, which is moved forward before they would exceed 2^100."""
+"""The most half-lives that a sample may lie after the reference time. Beyond that, the reference time advances."""
 EPSILON: Final = 1e-9
 MAX_CHECKPOINT_WEIGHT: Final = 10_000
 

@@ -25,7 +25,7 @@ class ClientCertificates:
 
 
 def read(reader: Reader) -> ClientCertificates | None:
-    """Parse the `auth-tls-*` annotations. A refusal here closes the whole host."""
+    """Parse the `auth-tls-*` annotations. If one is rejected, the whole host responds with 503."""
     verify = reader.choice("auth-tls-verify-client", "on", ("on", "off", "optional", "optional_no_ca"))
     if not reader.text("auth-tls-secret") or verify == "off":
         return None

@@ -74,9 +74,9 @@ DEFAULT: Final = Options()
 def read_options(
     annotations: Mapping[str, str], namespace: str, files: Files
 ) -> tuple[Options, list[str], dict[str, str]]:
-    """Parse the annotations. Return the options, warnings about ignored values, and refusals by annotation.
+    """Parse an Ingress's annotations, and return the options, warnings about ignored values, and rejections.
 
-    A refusal holds the reason why the Ingress's routes respond with 503.
+    The rejections map each annotation that makes the Ingress's routes respond with 503 to the reason.
     """
     ours = tuple(sorted(item for item in annotations.items() if item[0].lower().startswith(PREFIX)))
     if not ours:

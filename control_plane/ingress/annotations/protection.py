@@ -47,7 +47,7 @@ def asked(annotations: Mapping[str, str]) -> dict[str, str]:
 
 
 def refused(annotations: Mapping[str, str]) -> dict[str, str]:
-    """Return the annotations that cannot be honoured and so must close the route, each with the reason."""
+    """Return the annotations that cannot be applied and make the route respond with 503, each with the reason."""
     protecting = protecting_annotations(annotations)
     found = {name: NOT_SUPPORTED for name in protecting if _state(name) not in (Support.DONE, Support.IGNORED)}
     found |= {

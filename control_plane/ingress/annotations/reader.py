@@ -1,8 +1,7 @@
 """Reads an Ingress's annotations as typed values, following ingress-nginx's names and validation.
 
 Each topic's module, such as cors.py, reads its annotations through a `Reader`. The reader collects two kinds of
-problem: complaints, which are warnings and leave the route served, and refusals, which make the route respond with
-503.
+problem: warnings, which leave the route served, and rejections, which make the route respond with 503.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ Files = Callable[[SecretFile], str]
 
 
 class Reader:
-    """Reads annotations by their unprefixed names. An invalid value causes a complaint and yields the default."""
+    """Reads annotations by their unprefixed names. An invalid value adds a warning and yields the default."""
 
     def __init__(self, annotations: Mapping[str, str], namespace: str, files: Files) -> None:
         self.annotations = annotations
@@ -41,7 +40,7 @@ class Reader:
         self._files = files
         self.complaints: list[str] = []
         self.refusals: dict[str, str] = {}
-        """The reason for each refusal, by full annotation name."""
+        """The reason why each rejected annotation cannot be applied, by full annotation name."""
 
     def complain(self, name: str, what: str) -> None:
         self.complaints.append(f"annotation {PREFIX}{name}: {what}")
@@ -88,7 +87,7 @@ class Reader:
     def file(self, name: str, kind: str) -> str:
         """Return the file for the Secret that the annotation names as `secret` or `namespace/secret`.
 
-        Record a refusal and return "" if the Secret is missing, unusable or in another namespace.
+        Reject the annotation and return "" if the Secret is missing, unusable or in another namespace.
         """
         space, _, secret = self.text(name).rpartition("/")
         if space not in ("", self.namespace):
@@ -100,7 +99,7 @@ class Reader:
         return path
 
     def optional_file(self, name: str, kind: str) -> str:
-        """Return the file for the Secret that the annotation names, or "" without a refusal if there is none."""
+        """Return the file for the Secret that the annotation names, or "" if there is none, without rejecting it."""
         space, _, secret = self.text(name).rpartition("/")
         return (
             self._files(SecretFile(kind, self.namespace, secret)) if secret and space in ("", self.namespace) else ""

@@ -29,7 +29,7 @@ FEATURES: Final = (
     "HTTPRouteResponseHeaderModification", "HTTPRouteSchemeRedirect", "ListenerSet", "ReferenceGrant",
 )  # fmt: skip
 STREAM_FEATURES: Final = ("TCPRoute", "TLSRoute", "TLSRouteModeMixed", "TLSRouteModeTerminate", "UDPRoute")
-"""The supported features. Both lists use the names from the Gateway API's conformance tests."""
+"""The features that need nginx's stream module, under their names in the Gateway API's conformance tests."""
 SHARED: Final = {"parents": ("parentRef", 32), "ancestors": ("ancestorRef", 16)}
 """The status lists that other controllers also write, each with its identifying field and maximum length."""
 MAX_MESSAGE_CHARS: Final = 32768

@@ -34,7 +34,7 @@ class Look:
     notes: Sequence[str]
     """Warnings about settings that have no effect."""
     demands: Sequence[Demand | None] = field(default=())
-    """The demands to decide on, with None for each that could not be determined."""
+    """The replica demands from which the replica count is chosen, with None for each that could not be determined."""
     falls_back: bool = False
     formula_problem: str = ""
 

@@ -24,7 +24,7 @@ SMALL_POD: Final[JsonObject] = {
     "metadata": {"name": "stabilize", "namespace": "default"},
     "spec": {"containers": [{"resources": {"requests": {"cpu": "500m", "memory": "500Mi"}}}]},
 }
-"""Its price is added to both sides of the ratio, so that pods with tiny requests do not skew the result."""
+"""A small pod whose price is added to both sides of the price ratio, so that tiny requests do not skew it."""
 DOUBLING_ABOVE: Final = (2, 6, 20, 60, 200)
 """Cluster sizes, in nodes, above which the preferred node size doubles. It starts at one core."""
 GPU_UNFITNESS: Final = 1000.0
