@@ -42,7 +42,9 @@ async def _try_provider(options: Config, host: Host) -> None:
     provider = open_provider(options, host)
     await provider.close()
     if "price" in options.expander and not isinstance(provider, Prices):
-        raise ValueError(f"--expander price: the nodes of {options.cloud_provider or 'these groups'} have no prices")
+        raise ValueError(
+            f"--expander price: {options.cloud_provider or 'this node provider'} does not report node prices"
+        )
 
 
 async def _run(options: Config, host: Host) -> None:

@@ -29,7 +29,7 @@ def _time(default_s: float, text: str) -> Any:
 def _bounds(text: str) -> Bounds:
     match = re.fullmatch(r"([0-9]+):([0-9]+)", text.strip())
     if match is None or int(match[1]) > int(match[2]):
-        raise ValueError(f"{text!r} is not MIN:MAX, two whole numbers of which the first is not the larger")
+        raise ValueError(f"{text!r} is not MIN:MAX, two integers with MIN no greater than MAX")
     return int(match[1]), int(match[2])
 
 
@@ -44,7 +44,7 @@ def _expanders(text: str) -> tuple[str, ...]:
     names = tuple(name.strip().lower() for name in text.split(",") if name.strip())
     for name in names or ("",):
         if name not in EXPANDERS:
-            raise ValueError(f"expander {name!r} is not supported; there are: {', '.join(EXPANDERS)}")
+            raise ValueError(f"expander {name!r} is not supported; supported expanders: {', '.join(EXPANDERS)}")
         if names.count(name) > 1:
             raise ValueError(f"expander {name} is named twice")
     return names
@@ -52,7 +52,7 @@ def _expanders(text: str) -> tuple[str, ...]:
 
 def _estimator(text: str) -> str:
     if text != "binpacking":
-        raise ValueError(f"estimator {text!r} is not supported; there is: binpacking")
+        raise ValueError(f"estimator {text!r} is not supported; use binpacking")
     return text
 
 
@@ -191,11 +191,15 @@ class Settings:
     def validate(self) -> None:
         """Validate the flags. Raises ValueError naming the first invalid one."""
         if self.node_provider and not self.node_provider.startswith("unix:"):
-            raise ValueError("--node-provider must be unix:PATH: who may ask for nodes is who may open it")
+            raise ValueError(
+                "--node-provider must be unix:PATH, because the socket's permissions control who may request nodes"
+            )
         if self.node_provider and self.cloud_provider:
-            raise ValueError("nodes come from --cloud-provider or from --node-provider (--node-group), not from both")
+            raise ValueError("--cloud-provider and --node-provider (--node-group) cannot be used together")
         if self.serve_externalgrpc and not self.has_node_groups:
-            raise ValueError("--serve-externalgrpc needs groups: --node-group of `argosy up`, or --cloud-provider")
+            raise ValueError(
+                "--serve-externalgrpc needs node groups: use --node-group of `argosy up`, or --cloud-provider"
+            )
         if self.scan_interval <= 0:
             raise ValueError("--scan-interval must be positive")
         for name in _SHARES:

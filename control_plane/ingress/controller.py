@@ -113,13 +113,13 @@ class Ingress:
             except TimeoutError:
                 if self._nginx.alive:
                     continue
-                log.warning("nginx has ended, starting it again")
+                log.warning("nginx exited, restarting it")
             await asyncio.sleep(GATHER_S)
             self._wake.clear()
             try:
                 await self._apply()
             except (NginxError, OSError) as error:
-                log.error("the configuration could not be applied, the one before stays", error=error)
+                log.error("cannot apply the nginx configuration, keeping the previous one", error=error)
                 await asyncio.sleep(RETRY_S)
                 self._wake.set()
 

@@ -17,8 +17,8 @@ from argosy.control_plane.ingress.nginx_text import fill, quote
 from argosy.control_plane.ingress.routes import Location, Server
 
 CLOSED: Final = (
-    r'"This route asks for something that this ingress controller cannot do, or does not find: nobody is let in.'
-    r' Events of its Ingress say what.\n"'
+    r'"This route is blocked: it needs a feature that this ingress controller lacks, or a missing resource.'
+    r' See the events of its Ingress for details.\n"'
 )
 HSTS: Final = 'add_header Strict-Transport-Security "max-age=31536000; includeSubDomains" always;'
 HIDDEN_HSTS: Final = "hide_header Strict-Transport-Security;"

@@ -28,7 +28,7 @@ def fill(text: str, variables: Mapping[str, str]) -> str:
     def replace(found: re.Match[str]) -> str:
         name = found[1] or found[2] or ""
         if name not in variables:
-            raise TemplateError(f"{found[0]} is not known")
+            raise TemplateError(f"{found[0]} is not a known variable")
         return variables[name]
 
     return _VARIABLE.sub(replace, text)

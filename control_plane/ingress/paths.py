@@ -104,8 +104,8 @@ def rewrite(item: JsonObject, options: Options, place: PathMatch, *, by_expressi
         pattern, count = "^", 0
     if missing := [number for number in _GROUPS.findall(target) if int(number) > count]:
         raise PathError(
-            f"path {text!r} has nothing for the ${missing[0]} of annotation {REWRITE}: "
-            f"{text.rstrip('/')}{REST} would have $1 and $2"
+            f"path {text!r} has no capture group for ${missing[0]} in annotation {REWRITE}: "
+            f"{text.rstrip('/')}{REST} would provide $1 and $2"
         )
     return pattern, target
 

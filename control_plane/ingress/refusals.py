@@ -77,8 +77,8 @@ class Refusals:
         """Return the warning for each rejected Ingress, by `namespace/name`."""
         result: dict[str, tuple[str, ...]] = {}
         for uid, refusal in self._refused.items():
-            instead = "its rules of before are still served" if uid in self._accepted else "it is not served"
-            result[refusal.ingress] = (f"nginx refuses this Ingress, {instead}: {refusal.why}",)
+            instead = "its previous rules are still served" if uid in self._accepted else "it is not served"
+            result[refusal.ingress] = (f"nginx rejected this Ingress, {instead}: {refusal.why}",)
         return result
 
     def _without_refused(self, ingresses: Sequence[JsonObject]) -> list[JsonObject]:
@@ -101,10 +101,10 @@ class Refusals:
             return await self._nginx.refusal(self._text(build(ingresses)))
 
         if why := await check([]):
-            raise NginxError(f"nginx refuses any configuration: {why}")
+            raise NginxError(f"nginx rejects even the base configuration: {why}")
         found = await culprits(sorted(served, key=self._rank), check)
         if not found:
-            raise NginxError("nginx refused a configuration that it accepts now")
+            raise NginxError("nginx rejected the configuration but accepted it on a retry")
         for ingress, why in found:
             uid = meta.uid(ingress)
             if self._accepted.get(uid) is ingress:
@@ -112,7 +112,7 @@ class Refusals:
             if uid not in self._refused:
                 name = meta.key(ingress)
                 self._refused[uid] = _Refusal(name, why, self._own_text(build([ingress])))
-                log.warning("nginx refuses an Ingress, the others are served", ingress=name, error=why)
+                log.warning("nginx rejected an Ingress, serving the others", ingress=name, error=why)
 
     def _rank(self, ingress: JsonObject) -> tuple[bool, str, str]:
         """Return a sort key under which, in a conflict, the Ingress already served wins, and otherwise the older."""

@@ -28,7 +28,7 @@ from argosy.control_plane.ingress.secret_files import CERTIFICATE, SecretFile
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-SOMEBODY_ASKS: Final = "another Ingress asks for protection that cannot be had"
+SOMEBODY_ASKS: Final = "another Ingress requests access control that cannot be enforced"
 ACME: Final = "/.well-known/acme-challenge"
 """The path of ACME challenges. CAs fetch them over plain HTTP, whether or not a certificate exists yet."""
 DEFAULT_CERTIFICATE: Final = SecretFile(CERTIFICATE, "", "")
@@ -149,9 +149,9 @@ class _Claim:
         )
         """`refused` maps each annotation that cannot be honoured to the reason."""
         if self.refused:
-            where = " with all of its hosts" if protection.covers_hosts(self.refused) else ""
+            where = " on all of its hosts" if protection.covers_hosts(self.refused) else ""
             reasons = ", ".join(f"{name} ({why})" for name, why in sorted(self.refused.items()))
-            self.found.append(f"answers 503{where}, as it asks for what cannot be had: {reasons}")
+            self.found.append(f"returns 503{where} because these annotations cannot be applied: {reasons}")
         spec = meta.spec(ingress)
         self.rules: Sequence[JsonObject] = spec.get("rules") or ()
         self.tls: Sequence[JsonObject] = spec.get("tls") or ()
@@ -194,7 +194,9 @@ class _Writer:
             secret = str(item.get("secretName") or "")
             path = self._files(SecretFile(CERTIFICATE, meta.namespace(claim.ingress), secret)) if secret else ""
             if secret and not path:
-                claim.found.append(f"TLS secret {secret!r} is missing or cannot be used, so a self-made one serves")
+                claim.found.append(
+                    f"TLS secret {secret!r} is missing or cannot be used, so a self-signed certificate is served"
+                )
             offered.append((item.get("hosts") or (), path))
         for host in claim.hosts():
             fitting = [(_fit(names, host), path) for names, path in offered if _fit(names, host)]
@@ -205,7 +207,7 @@ class _Writer:
             server = self._server(host)
             server.certificate = server.certificate or path
             if path and server.certificate != path:
-                claim.found.append(f"host {host!r} has the certificate of another Ingress")
+                claim.found.append(f"host {host!r} uses the certificate of another Ingress")
 
     def prepare(self, claim: _Claim) -> None:
         """Apply the host-wide settings that paths depend on: fallback and client certificates, and expressions."""
@@ -231,7 +233,7 @@ class _Writer:
             server = self._server(host)
             for alias in claim.options.aliases:
                 if alias in self.servers or alias in self._aliases:
-                    claim.found.append(f"alias {alias!r} is a host of its own")
+                    claim.found.append(f"alias {alias!r} is already in use as a host or alias")
                 else:
                     self._aliases.add(alias)
                     server.aliases.append(alias)
@@ -259,7 +261,7 @@ class _Writer:
                     continue
                 shown = f"path {item.get('path') or '/'!r} of host {host!r}"
                 if there.closed:
-                    claim.found.append(f"{shown} answers 503, as {SOMEBODY_ASKS}")
+                    claim.found.append(f"{shown} returns 503 because {SOMEBODY_ASKS}")
                 else:
                     claim.found.append(f"{shown} is served by another Ingress or rule")
             self._add_root(claim, server)
@@ -274,7 +276,7 @@ class _Writer:
                 continue
             mine = location if location.closed else replace(location, redirect=_redirects(claim, host, ROOT))
             if self._put(host, mine) != mine and not host and not claim.rules:
-                claim.found.append("what no rule takes is served by another Ingress")
+                claim.found.append("the default backend is not used: another Ingress serves unmatched requests")
 
     def _add_root(self, claim: _Claim, server: Server) -> None:
         """Add the `app-root` redirect, unless `/` belongs to an Ingress with different options."""
@@ -289,13 +291,13 @@ class _Writer:
         """Return whether the Ingress's client certificate settings conflict with the host's. If so, add a warning."""
         if not claim.options.clients or claim.options.clients == server.clients:
             return False
-        claim.found.append(f"host {server.host!r} asks for the client certificates of another Ingress")
+        claim.found.append(f"host {server.host!r} uses the client certificate settings of another Ingress")
         return True
 
     def _close(self, claim: _Claim, host: str) -> None:
         self._put(host, CLOSED)
         if host not in claim.closed_hosts():
-            claim.found.append(f"host {host!r} answers 503, as {SOMEBODY_ASKS}")
+            claim.found.append(f"host {host!r} returns 503 because {SOMEBODY_ASKS}")
 
     def _put(self, host: str, location: Location) -> Location:
         """Add the location unless its path is taken, and return the location that has the path."""

@@ -48,7 +48,9 @@ def validate_operations(matching: JsonObject | None, path: str) -> list[FieldErr
             if operation not in OPERATIONS:
                 failures.append(not_supported(path, operation, OPERATIONS))
             elif operation == "CONNECT":
-                failures.append(forbidden_field(path, "CONNECT is not supported here: connections are not changed"))
+                failures.append(
+                    forbidden_field(path, "CONNECT is not supported: Argosy cannot mutate CONNECT requests")
+                )
     return failures
 
 

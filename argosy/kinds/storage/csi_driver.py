@@ -140,14 +140,14 @@ CSI_DRIVER = Kind(
     unconditional_update=False,
     columns=(
         _flag("AttachRequired", "attachRequired", "Whether its volumes are attached before they are mounted."),
-        _flag("PodInfoOnMount", "podInfoOnMount", "Whether it is told of the pod."),
-        _flag("StorageCapacity", "storageCapacity", "Whether the scheduler is to look at its capacity."),
+        _flag("PodInfoOnMount", "podInfoOnMount", "Whether the driver receives pod information on mount."),
+        _flag("StorageCapacity", "storageCapacity", "Whether the scheduler considers the driver's storage capacity."),
         columns.computed(
             "TokenRequests",
             _audiences,
             description="Audiences of the pod service account tokens that the driver receives.",
         ),
-        _flag("RequiresRepublish", "requiresRepublish", "Whether it is called again while a volume is mounted."),
+        _flag("RequiresRepublish", "requiresRepublish", "Whether mounted volumes are periodically republished."),
         columns.computed(
             "Modes",
             lambda obj: columns.join(meta.spec(obj).get("volumeLifecycleModes") or ()),

@@ -77,7 +77,9 @@ class AutoScalingGroups:
         session = boto3.Session(region_name=self._region)
         if session.get_credentials() is None:
             # A client created without credentials would never look for them again.
-            raise ProviderError("no credentials for AWS: give this machine a role, or keys in --cloud-config")
+            raise ProviderError(
+                "no AWS credentials found: attach an IAM role to this machine, or set keys in --cloud-config"
+            )
         limits = botocore.config.Config(connect_timeout=5, read_timeout=TIMEOUT_S, retries={"mode": "standard"})
         return session.client(service, endpoint_url=self._endpoint or None, config=limits)
 
@@ -102,13 +104,16 @@ class AutoScalingGroups:
         name, least, most, problem = raw["AutoScalingGroupName"], raw["MinSize"], raw["MaxSize"], ""
         if named := self._named.get(name):
             if named.min_size < least or named.max_size > most:
-                problem = f"--nodes allows it {named.min_size} to {named.max_size} machines, AWS {least} to {most}"
+                problem = (
+                    f"the --nodes limits ({named.min_size} to {named.max_size}) are outside the AWS limits "
+                    f"({least} to {most})"
+                )
             least, most = named.min_size, named.max_size
         is_weighted = any(item.get("WeightedCapacity", "1") != "1" for item in _overrides(raw))
         if is_weighted or raw.get("DesiredCapacityType", "units") != "units":
             problem = "weighted capacity is not supported: its size must count instances"
         if any(item["ProcessName"] == "Launch" for item in raw.get("SuspendedProcesses", ())):
-            problem = "its process Launch is suspended"
+            problem = "its Launch process is suspended"
         return Found(name, least, most, raw["DesiredCapacity"], raw, problem or raw.get("Status", ""))
 
     def instances(self, group: Found) -> list[Instance]:

@@ -124,7 +124,7 @@ class ScaleSets:
         raw, size = group.raw, group.raw["sku"]["name"]
         hardware = self._hardware(raw["location"]).get(size.lower())
         if hardware is None:
-            raise ValueError(f"its size {size} is not offered in {raw['location']}")
+            raise ValueError(f"its VM size {size} is not available in {raw['location']}")
         disk = raw["properties"].get("virtualMachineProfile", {}).get("storageProfile", {}).get("osDisk", {})
         # Azure tag names cannot contain a slash, so `_` stands for `/` and `~2` for `_`.
         tags = {key.replace("_", "/").replace("~2", "_"): value for key, value in (raw.get("tags") or {}).items()}
@@ -189,7 +189,10 @@ def _problem(raw: JsonObject) -> str:
     if raw["properties"].get("orchestrationMode") == "Flexible":
         return "the orchestration mode Flexible is not supported: it must be Uniform"
     if raw["properties"].get("overprovision"):
-        return "it overprovisions, so machines would join only to be deleted: set overprovision to false"
+        return (
+            "overprovisioning is enabled, so extra VMs would join the cluster and then be deleted: set "
+            "overprovision to false"
+        )
     return ""
 
 

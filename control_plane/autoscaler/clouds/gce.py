@@ -57,7 +57,7 @@ def open_provider(config: Config, host: Host) -> CloudProvider:
 def _named(group: NamedGroup, project: str) -> NamedGroup:
     match = _GROUP.fullmatch(group.name)
     if match is None or match[1] not in (None, project):
-        raise ValueError(f"--nodes {group.name}: ZONE/NAME or the URL of a zonal group of {project} is wanted")
+        raise ValueError(f"--nodes {group.name}: expected ZONE/NAME or the URL of a zonal group in project {project}")
     return replace(group, name=f"{match[2]}/{match[3]}")
 
 
@@ -66,11 +66,11 @@ def _discovery(spec: str) -> Discovery:
     least, most = (settings.size(found.pop(key, "0"), f"{flag}: {key}") for key in ("min", "max"))
     prefix = found.pop("namePrefix", "")
     if found or not prefix or most < max(1, least):
-        raise ValueError(f"{flag}: something like {_EXAMPLE} is wanted")
+        raise ValueError(f"{flag}: expected a value like {_EXAMPLE}")
     try:
         return Discovery(re.compile(f"{prefix}.+"), least, most)
     except re.error as error:
-        raise ValueError(f"{flag}: namePrefix is no regular expression: {error}") from None
+        raise ValueError(f"{flag}: namePrefix is not a valid regular expression: {error}") from None
 
 
 class ManagedInstanceGroups:
@@ -201,9 +201,9 @@ def _last(url: str) -> str:
 
 def _problem(raw: JsonObject) -> str:
     if "region" in raw:
-        return "regional groups are not supported: make one for each zone"
+        return "regional groups are not supported: create one group per zone"
     if raw.get("status", {}).get("autoscaler"):
-        return "Compute Engine's own autoscaler scales it: delete that"
+        return "it is managed by a Compute Engine autoscaler: delete that autoscaler"
     if raw.get("targetStoppedSize") or raw.get("targetSuspendedSize"):
         return "a standby pool of stopped or suspended instances is not supported"
     return ""
@@ -222,7 +222,7 @@ def _hints(kube_env: str) -> Hints:
         variables = yaml_io.load(kube_env, as_written=True) or {}
         own = _pairs(variables.get("AUTOSCALER_ENV_VARS") or "", ";")
     except (yaml_io.YamlError, AttributeError):
-        raise ValueError("its template's kube-env is not YAML with lines of NAME: VALUE") from None
+        raise ValueError("its template's kube-env is not a YAML mapping") from None
     return Hints(
         _pairs(own.get("node_labels", variables.get("NODE_LABELS") or "")),
         _pairs(own.get("node_taints", variables.get("NODE_TAINTS") or "")),
@@ -235,5 +235,5 @@ def _pairs(text: str, between: str = ",") -> dict[str, str]:
     items = [item.partition("=") for item in text.split(between) if item.strip()]
     for key, equals, _ in items:
         if not equals:
-            raise ValueError(f"its template's kube-env has {key.strip()!r} where KEY=VALUE is wanted")
+            raise ValueError(f"its template's kube-env has {key.strip()!r}, expected KEY=VALUE")
     return {key.strip(): value.strip(" \n\"'") for key, _, value in items}

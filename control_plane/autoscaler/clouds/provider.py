@@ -49,7 +49,7 @@ class Found:
 
     @staticmethod
     def missing(name: str, where: str) -> Found:
-        return Found(name, 0, 0, 0, {}, f"there is no such group in {where}")
+        return Found(name, 0, 0, 0, {}, f"the group does not exist in {where}")
 
 
 @dataclass(frozen=True)
@@ -211,7 +211,9 @@ class CloudProvider:
         self._is_changed = True
         found = next((item for item in self._cloud.find() if item.name == name), None)
         if found is None or found.problem:
-            raise ProviderError(f"node group {name} is left alone: {found.problem if found else 'it is gone'}")
+            raise ProviderError(
+                f"cannot scale node group {name}: {found.problem if found else 'it no longer exists'}"
+            )
         return found
 
     def _increase(self, found: Found, count: int) -> None:
@@ -223,7 +225,9 @@ class CloudProvider:
     def _decrease(self, found: Found, count: int) -> None:
         """Lower the target size, but never below the instance count, or the cloud would pick machines to delete."""
         if count > _missing(found, self._cloud.instances(found)):
-            raise ProviderError(f"the target of {found.name} cannot fall by {count}: its machines have come")
+            raise ProviderError(
+                f"cannot lower the target size of {found.name} by {count}: the instances already exist"
+            )
         self._cloud.resize(found, found.target_size - count)
 
     def _delete(self, found: Found, names: Sequence[str]) -> None:

@@ -30,12 +30,12 @@ def load(config: Config, extra_name: str, keys: Sequence[str]) -> dict[str, str]
     found = _read(config.cloud_config, where) if config.cloud_config else {}
     environment = found.pop("environment", None) or {}
     if not isinstance(environment, dict) or not all(isinstance(value, str) for value in environment.values()):
-        raise ValueError(f"{where}: environment has a line NAME: VALUE for each variable")
+        raise ValueError(f"{where}: environment must map variable names to string values")
     for key, value in found.items():
         if key not in known:
-            raise ValueError(f"{where}: {key} is not supported; there are: {', '.join(known)}, environment")
+            raise ValueError(f"{where}: {key} is not supported; supported keys: {', '.join(known)}, environment")
         if not isinstance(value, str):
-            raise ValueError(f"{where}: {key} must be text")
+            raise ValueError(f"{where}: {key} must be a string")
     values = {key: found.get(key, "").strip() for key in known}
     if values["endpoint"]:
         try:
@@ -58,7 +58,7 @@ def _read(path: str, where: str) -> dict[str, Any]:
             f"{where}: {f'line {error.line}' if error.line else 'it'} is neither YAML nor JSON"
         ) from None
     if found and not isinstance(found, dict):
-        raise ValueError(f"{where}: lines of KEY: VALUE are wanted, in YAML or JSON")
+        raise ValueError(f"{where}: expected a YAML or JSON mapping")
     return _without_nulls(found or {})
 
 
@@ -75,7 +75,7 @@ def pairs(spec: str, prefix: str, example: str) -> dict[str, str]:
     items = [item.partition("=") for item in spec.strip().removeprefix(prefix).split(",") if item.strip()]
     found = {key.strip(): value.strip() for key, _, value in items}
     if not spec.strip().startswith(prefix) or not found or "" in found:
-        raise ValueError(f"--node-group-auto-discovery {spec}: something like {example} is wanted")
+        raise ValueError(f"--node-group-auto-discovery {spec}: expected a value like {example}")
     return found
 
 

@@ -61,7 +61,9 @@ def hints_of_tags(tags: Mapping[str, str]) -> Hints:
         if key.lower().startswith(TAG_PREFIX):
             kind, _, name = key[len(TAG_PREFIX) :].partition("/")
             if kind.lower() not in kinds or not name:
-                raise ValueError(f"its tag {key} names no {', '.join(kinds)}")
+                raise ValueError(
+                    f"its tag {key} must have one of these types, followed by a name: {', '.join(kinds)}"
+                )
             kinds[kind.lower()][name] = value.strip()
     return hints
 
@@ -84,7 +86,7 @@ def build(placement: Placement, hardware: Hardware, hints: Hints) -> Template:
         try:
             capacity[name] = quantity.canonical(amount)
         except ValueError:
-            raise ValueError(f"its resource {name} is {amount!r}, and not a quantity such as 2 or 100Gi") from None
+            raise ValueError(f"its resource {name} is {amount!r}, expected a quantity such as 2 or 100Gi") from None
     node = {
         "apiVersion": "v1",
         "kind": "Node",
@@ -98,7 +100,7 @@ def build(placement: Placement, hardware: Hardware, hints: Hints) -> Template:
 def _taint(key: str, text: str) -> JsonObject:
     value, _, effect = text.rpartition(":")
     if effect not in EFFECTS:
-        raise ValueError(f"its taint {key} is {text!r}, and not VALUE:EFFECT with one of {', '.join(EFFECTS)}")
+        raise ValueError(f"its taint {key} is {text!r}, expected VALUE:EFFECT with one of {', '.join(EFFECTS)}")
     return {"key": key, **({"value": value} if value else {}), "effect": effect}
 
 
@@ -142,9 +144,9 @@ def _options(given: Mapping[str, str]) -> GroupOptions:
     for key, text in given.items():
         name = fields.get(key.lower())
         if name is None:
-            raise ValueError(f"its option {key} is not supported; there are: {', '.join(fields)}")
+            raise ValueError(f"its option {key} is not supported; supported options: {', '.join(fields)}")
         try:
             found[name] = _OPTIONS[name](text.lower())
         except ValueError:
-            raise ValueError(f"its option {key} is {text!r}, and not {_WANTED[_OPTIONS[name]]}") from None
+            raise ValueError(f"its option {key} is {text!r}, expected {_WANTED[_OPTIONS[name]]}") from None
     return GroupOptions(**found)

@@ -216,7 +216,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
                 async with asyncio.timeout(METRIC_TIMEOUT_S):
                     proposal, name = await self._propose(autoscaler, metric["type"], metric[field], target, allowed)
             except (CalculationError, TimeoutError) as error:
-                error = error if error.args else CalculationError(f"no answer within {METRIC_TIMEOUT_S:g} s")
+                error = error if error.args else CalculationError(f"no response within {METRIC_TIMEOUT_S:g} s")
                 failures.append((f"FailedGet{metric['type']}Metric", message_of(error)))
                 self.events.event(autoscaler, "Warning", failures[-1][0], failures[-1][1])
                 continue

@@ -114,7 +114,7 @@ class ApiMetrics:
             raise CalculationError(f"{problem}no metrics returned from {api}")
         # Report the timestamp, not the age, or every sync would produce a new message and a new event.
         newest, limit = max(items, key=lambda item: _time(item.get("timestamp"))), durations.human(self._max_age_s)
-        text = f"the metrics returned from {api} are stale: the newest is of {newest.get('timestamp')}"
+        text = f"the metrics returned from {api} are stale: the newest is from {newest.get('timestamp')}"
         raise CalculationError(f"{problem}{text}, more than {limit} ago")
 
 
@@ -146,7 +146,7 @@ def _milli(text: object) -> int:
 def _sensible(value: object, problem: str) -> int:
     milli = _milli(value)
     if milli < 0:
-        raise CalculationError(f"{problem}the value {value!r} makes no sense")
+        raise CalculationError(f"{problem}invalid metric value {value!r}")
     return milli
 
 

@@ -138,7 +138,7 @@ class NodeAutoscaler(Controller[Config]):
                 try:
                     await self.scan()
                 except (ApiError, ProviderError) as error:
-                    log.warning("a look at the nodes failed", error=error.message)
+                    log.warning("node autoscaler scan failed", error=error.message)
                 await asyncio.sleep(self.config.scan_interval)
         finally:
             await self._shrinking.close()
@@ -155,7 +155,7 @@ class NodeAutoscaler(Controller[Config]):
         try:
             offer = await read(self._provider)
         except ProviderError as error:
-            self._hold(report, f"the node provider cannot be asked: {error.message}")
+            self._hold(report, f"the node provider is unavailable: {error.message}")
             report.states = self._last_states
             await self._tell(report, now_s)
             return
@@ -171,7 +171,10 @@ class NodeAutoscaler(Controller[Config]):
             self.events.event(self._log_object, "Warning", "ScaleUpTimedOut", text)
         self._say_problems(states)
         if not is_healthy(report.nodes, self.config, now_s):
-            self._hold(report, "too many nodes are not ready: nothing is done until they are, or are gone")
+            self._hold(
+                report,
+                "too many nodes are not ready: autoscaling is suspended until they become ready or are removed",
+            )
         elif not self.config.scale_up_from_zero and not any(map(is_ready, report.nodes)):
             self._hold(report, "the cluster has no ready node, and --scale-up-from-zero is off")
         elif await self._repair(states, offer, now_s):
@@ -207,14 +210,14 @@ class NodeAutoscaler(Controller[Config]):
 
     def _complain(self, group: str, problem: str) -> None:
         if self._problems.get(group) != problem:
-            log.warning("nodes are left as they are", group=group, problem=problem)
+            log.warning("node autoscaling is suspended", group=group, problem=problem)
             self.events.event(self._log_object, "Warning", "NodeGroupsHeld", problem)
             self._problems[group] = problem
 
     def _say_problems(self, states: dict[str, GroupState]) -> None:
         for name, state in states.items():
             if state.problem:
-                self._complain(name, f"node group {name} is left alone: {state.problem}")
+                self._complain(name, f"cannot scale node group {name}: {state.problem}")
             else:
                 self._problems.pop(name, None)
 
@@ -238,11 +241,15 @@ class NodeAutoscaler(Controller[Config]):
                 await self._give_up_lost(state, offer.instances[name])
                 found = True
             if state.not_coming:
-                log.info("nodes that do not come are no longer waited for", group=name, count=state.not_coming)
+                log.info(
+                    "lowering the target size because requested nodes were never created",
+                    group=name,
+                    count=state.not_coming,
+                )
                 try:
                     await self._provider.decrease_target(name, state.not_coming)
                 except ProviderError as error:
-                    log.warning("a target was not lowered", group=name, error=error.message)
+                    log.warning("cannot lower the target size", group=name, error=error.message)
                 found = True
         return found
 
@@ -274,7 +281,7 @@ class NodeAutoscaler(Controller[Config]):
         born = {meta.uid(pod): created_s(pod, now_s) for pod in waiting}
         for pod in waiting:
             if scale_up.delay_s(pod) is None:
-                text = f"the annotation {scale_up.DELAY} is no duration, such as 600s, and has no effect"
+                text = f"the annotation {scale_up.DELAY} is ignored: expected a duration such as 600s"
                 self.events.event(pod, "Warning", "InvalidScaleUpDelay", text)
         return scale_up.wanting(waiting, now_s, born, self.config)
 

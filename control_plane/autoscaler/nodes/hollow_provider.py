@@ -88,7 +88,7 @@ class HollowProvider:
             error = self.faults.cannot_make
             if error is not None:
                 instance = replace(
-                    instance, error_class=error, error_code=error.value, error_message="there is nothing left"
+                    instance, error_class=error, error_code=error.value, error_message="no capacity is available"
                 )
             elif not self.faults.never_comes:
                 self._tasks[name] = background.spawn(self._come(group, name), f"hollow node {name}")
@@ -100,7 +100,7 @@ class HollowProvider:
             raise ProviderError("deletion is not allowed")
         for name in names:
             if name not in self._instances[group]:
-                raise ProviderError(f"{name} is not of group {group}", "NOT_FOUND")
+                raise ProviderError(f"{name} is not in group {group}", "NOT_FOUND")
         self.calls.append(f"delete {group} {','.join(names)}")
         self._change_target(group, -len(names))
         for name in names:
@@ -122,7 +122,7 @@ class HollowProvider:
 
     def _reach(self) -> None:
         if self.faults.away:
-            raise ProviderError("nobody listens", "UNAVAILABLE", busy=True)
+            raise ProviderError("the provider is unreachable", "UNAVAILABLE", busy=True)
 
     def _change_target(self, name: str, by: int) -> None:
         group = self.listed[name]

@@ -186,7 +186,7 @@ def impossible(group: Group) -> str:
     """Return why a group's sizes, options or template are invalid, or "" if they are valid."""
     for name, value in (("minimum", group.min_size), ("maximum", group.max_size), ("target", group.target_size)):
         if isinstance(value, bool) or not isinstance(value, int):
-            return f"its {name} size is no whole number: {value}"
+            return f"its {name} size is not an integer: {value}"
         if not 0 <= value <= MAX_SIZE:
             return f"its {name} size is {value}"
     if group.min_size > group.max_size:
@@ -203,11 +203,11 @@ def _impossible_template(template: JsonObject) -> str:
         meta.labels(template).items()
         taints = [(taint["key"], taint["effect"]) for taint in meta.spec(template).get("taints") or ()]
     except (AttributeError, TypeError, KeyError, ValueError):
-        return "its template is no Node"
+        return "its template is not a valid Node"
     if amounts.get(resources.CPU, 0) <= 0 or amounts.get(resources.MEMORY, 0) <= 0:
         return "its template has no cpu or no memory"
     if amounts.get(resources.PODS, 0) <= 0 or not all(key and effect for key, effect in taints):
-        return "its template takes no pods, or has a taint without key or effect"
+        return "its template allows no pods, or has a taint without key or effect"
     return ""
 
 

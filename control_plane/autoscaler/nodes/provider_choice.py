@@ -27,7 +27,7 @@ def open_provider(config: Config, host: Host) -> NodeProvider:
     module = CLOUD_PROVIDERS.get(config.cloud_provider.strip().lower()) if config.cloud_provider else _WIRE
     if module is None:
         names = ", ".join(sorted(CLOUD_PROVIDERS))
-        raise ValueError(f"--cloud-provider {config.cloud_provider} is not supported; there are: {names}")
+        raise ValueError(f"--cloud-provider {config.cloud_provider} is not supported; supported providers: {names}")
     provider: NodeProvider = importlib.import_module(module).open_provider(config, host)
     return provider
 
@@ -50,7 +50,7 @@ def named_groups(config: Config) -> list[NamedGroup]:
             least, most, name = text.split(":", 2)
             group = NamedGroup(int(least), int(most), name.strip())
         except ValueError:
-            raise ValueError(f"--nodes {text}: MIN:MAX:NAME, such as 0:10:workers") from None
+            raise ValueError(f"--nodes {text}: expected MIN:MAX:NAME, such as 0:10:workers") from None
         if not group.name or not 0 <= group.min_size <= group.max_size <= MAX_SIZE:
             raise ValueError(f"--nodes {text}: it needs a name, and sizes with 0 <= MIN <= MAX <= {MAX_SIZE}")
         if found.setdefault(group.name, group) != group:

@@ -67,7 +67,9 @@ class Vanished:
                     await self._delete(node)
                     self._asked_s.pop(provider_id, None)
             except (ApiError, ProviderError) as error:
-                log.warning("a node that may be gone stays", node=meta.name(node), error=error.message)
+                log.warning(
+                    "cannot clean up a node whose machine may be gone", node=meta.name(node), error=error.message
+                )
 
     async def _is_gone(self, provider_id: str, offer: Offer, now_s: float) -> bool:
         if not isinstance(self._provider, KnowsMachines):

@@ -36,7 +36,7 @@ async def _install(client: Client, definition: JsonObject) -> None:
                 await disown(client, found)
                 return
         except ApiError as error:
-            log.warning("a kind cannot be installed yet", kind=meta.name(definition), error=error.message)
+            log.warning("cannot install CRD, retrying", kind=meta.name(definition), error=error.message)
         await asyncio.sleep(pause_s)
         pause_s = min(2 * pause_s, RETRY_S)
 

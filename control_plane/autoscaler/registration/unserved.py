@@ -41,7 +41,7 @@ class Unlooked:
     what_helps: str
 
 
-_ADD: Final = "install {}, or `argosy addons add {}` on the cluster's machine"
+_ADD: Final = "install {}, or run `argosy addons add {}` on the cluster's machine"
 KINDS: Final = (
     Unlooked(ResourceName(*KEDA, "scaledobjects"), "keda_scaling", "Ready", 60.0, _ADD.format("KEDA", "keda")),
     Unlooked(ResourceName(*KEDA, "scaledjobs"), "keda_scaling", "Ready", 60.0, _ADD.format("KEDA", "keda")),
@@ -82,7 +82,9 @@ class Unserved(Controller[Config]):
                     await self._tell(kind, item)
         except ApiError as error:
             if error.code != 404:
-                log.warning("what nobody serves cannot be told", kind=kind.resource.plural, error=error.message)
+                log.warning(
+                    "cannot check for objects without a controller", kind=kind.resource.plural, error=error.message
+                )
             return False
         return any(_is_looked_at(item) for item in found.items)
 
@@ -94,7 +96,9 @@ class Unserved(Controller[Config]):
         now_s = self.host.clock.now()
         if now_s < parse_rfc3339(str(meta.metadata(item)["creationTimestamp"])) + kind.within_s:
             return
-        message = f"nobody serves {kind.resource.plural}.{kind.resource.group} in this cluster: {kind.what_helps}"
+        message = (
+            f"no controller handles {kind.resource.plural}.{kind.resource.group} in this cluster: {kind.what_helps}"
+        )
         said = conditions.make(kind.condition, False, rfc3339(now_s), REASON, message)
         told = {**item, "status": {**meta.status(item), "conditions": [said]}}
         await self.writer(kind.resource).update_status(told)

@@ -39,7 +39,7 @@ async def why_not_admitting(client: Client, clock: Clock) -> str:
         lease = await client.resource(*LEASES[:3]).get(LEASE, namespace=NAMESPACE)
     except ApiError as error:
         if error.code == 404:
-            return f"it keeps no Lease {NAMESPACE}/{LEASE}"
+            return f"it has no Lease {NAMESPACE}/{LEASE}"
         return f"{where} cannot be read: {error.message}"
     renewed = str(meta.spec(lease).get("renewTime") or "")
     try:
@@ -98,4 +98,4 @@ class AdmissionController(Controller[Config]):
                 lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}
                 await resource.create(lease)
         except ApiError as error:
-            log.warning("it could not be said that pods are admitted", error=error.message)
+            log.warning("cannot renew the admission webhook's Lease", error=error.message)

@@ -53,7 +53,7 @@ class AdmissionWebhook:
         """
         request = review.get("request")
         if not isinstance(request, dict) or not isinstance(request.get("object"), dict):
-            raise ValueError("no AdmissionReview with an object")
+            raise ValueError("expected an AdmissionReview with an object")
         response: JsonObject = {"uid": request.get("uid", ""), "allowed": True}
         operations = await self._operations(request["object"], str(request.get("namespace") or ""))
         if operations:
@@ -87,7 +87,7 @@ class AdmissionWebhook:
         try:
             review = orjson.loads(bytes(body))
             if not isinstance(review, dict):
-                raise ValueError("no object")
+                raise ValueError("expected a JSON object")
             answer = await self.review(review)
         except ValueError as error:
             return web.Response(status=400, text=f"{error}\n")

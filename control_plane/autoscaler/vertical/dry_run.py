@@ -46,5 +46,5 @@ async def try_anew(pods: Resource, pod: JsonObject) -> JsonObject | None:
     try:
         return await pods.create(anew(pod), namespace=meta.namespace(pod), dry_run=True)
     except ApiError as error:
-        log.debug("what a new pod would get cannot be told", pod=meta.key(pod), error=error.message)
+        log.debug("dry run of a replacement pod failed", pod=meta.key(pod), error=error.message)
         return None

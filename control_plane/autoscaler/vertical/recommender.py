@@ -100,7 +100,7 @@ class Recommender(Controller[Config]):
                 await self._one(key, autoscaler, measured, seen)
             except ApiError as error:
                 # One VPA's failure must not leave the others without recommendations.
-                log.warning("an autoscaler could not be looked after", autoscaler=key, error=error.message)
+                log.warning("cannot update the VPA's recommendation", autoscaler=key, error=error.message)
         self._model.forget_pods(seen)
         if self.host.clock.monotonic() >= self._collected_s + COLLECT_S:
             self._collected_s = self.host.clock.monotonic()
@@ -114,7 +114,7 @@ class Recommender(Controller[Config]):
                 if self._autoscalers.get(f"{space}/{meta.spec(checkpoint).get('vpaObjectName')}") is None:
                     await self.writer(CHECKPOINTS).delete(meta.name(checkpoint), namespace=space)
         except ApiError as error:
-            log.warning("old checkpoints are left for the next time", error=error.message)
+            log.warning("cannot delete old checkpoints, will retry", error=error.message)
 
     async def _measurements(self, autoscalers: dict[str, JsonObject]) -> dict[str, JsonObject]:
         """Fetch the PodMetrics, by key, of the namespaces that have VPAs."""
@@ -124,7 +124,7 @@ class Recommender(Controller[Config]):
             try:
                 found = await self._client.resource(*RESOURCE_METRICS).list(namespace=namespace)
             except ApiError as error:
-                self._unmeasured[namespace] = f"the metrics API gives nothing: {error.message}"
+                self._unmeasured[namespace] = f"cannot fetch pod metrics: {error.message}"
                 continue
             result.update((meta.key(item), item) for item in found.items)
         return result
@@ -174,7 +174,7 @@ class Recommender(Controller[Config]):
                 continue
             wrong = complaint(found, now_s, self.config.metrics_max_age)
             if wrong:
-                problem = problem or f"pod {meta.name(pod)} does not count: {wrong}"
+                problem = problem or f"the metrics of pod {meta.name(pod)} are ignored: {wrong}"
             else:
                 self._model.observe(key, pod, found)
         return problem

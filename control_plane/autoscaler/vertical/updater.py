@@ -48,8 +48,8 @@ RESIZED = "vpaInPlaceUpdated"
 """The annotation on pods that the updater has resized in place."""
 HELD = "UpdatesHeld"
 """The condition set on a VPA whose pods are not being updated, even if they are far from the recommendation."""
-HOLDS = "no pod is evicted or resized, for new ones would not get what is recommended"
-UNCHANGED = "a dry run shows that the admission webhook is not heard, or that its changes do not last"
+HOLDS = "pods are not evicted or resized, because new pods would not get the recommendation"
+UNCHANGED = "a dry run shows that the admission webhook is not called, or that its changes are reverted"
 
 
 class Updater(Controller[Config]):
@@ -87,7 +87,7 @@ class Updater(Controller[Config]):
             try:
                 held = None
                 if mode_of(autoscaler) in ADMITTING:
-                    held = ("AdmissionWebhookAway", f"{HOLDS}: the admission webhook is away, {problem}")
+                    held = ("AdmissionWebhookAway", f"{HOLDS}: the admission webhook is down, {problem}")
                     held = held if problem else await self._one(autoscaler, evicted)
                 await self._say(autoscaler, held)
             except (ApiError, UnknownKind) as error:
@@ -260,7 +260,7 @@ class Updater(Controller[Config]):
             )
         except ApiError as error:
             if error.code == 429:
-                log.info("a budget does not allow an eviction now", pod=meta.key(pod))
+                log.info("eviction blocked by a PDB", pod=meta.key(pod))
                 return False
             if error.code == 404:
                 return True

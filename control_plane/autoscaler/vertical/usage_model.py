@@ -106,11 +106,11 @@ def complaint(measured: JsonObject, now_s: float, max_age_s: float) -> str:
     try:
         at_s = parse_rfc3339(at)
     except ValueError:
-        return f"the time of measurement {at!r} makes no sense"
+        return f"the sample timestamp {at!r} is invalid"
     if at_s < now_s - max_age_s:
-        return f"the last measurement is of {at}, which is too old"
+        return f"the last sample is from {at}, which is too old"
     if at_s > now_s + max_age_s:
-        return f"the last measurement is of {at}, which is yet to come"
+        return f"the last sample is from {at}, which is in the future"
     for item in measured.get("containers") or ():
         for name, parsed in (("cpu", quantity.milli), ("memory", quantity.value)):
             text = (item.get("usage") or {}).get(name)
@@ -119,7 +119,7 @@ def complaint(measured: JsonObject, now_s: float, max_age_s: float) -> str:
             except (TypeError, quantity.QuantityError):
                 sensible = False
             if not sensible:
-                return f"the {name} usage {text!r} of container {item.get('name')} makes no sense"
+                return f"the {name} usage {text!r} of container {item.get('name')} is invalid"
     return ""
 
 

@@ -34,7 +34,7 @@ def _ranges(reader: Reader, name: str) -> list[str]:
     text = reader.text(name)
     if not text:
         if reader.has(name) and not name.startswith("whitelist"):
-            reader.refuse(name, "it is empty")
+            reader.refuse(name, "the value is empty")
         return []
     result: dict[str, None] = {}
     for item in (part.strip() for part in text.split(",")):
@@ -43,7 +43,7 @@ def _ranges(reader: Reader, name: str) -> list[str]:
                 raise ValueError
             result[str(ipaddress.ip_network(item, strict=False))] = None
         except ValueError:
-            reader.refuse(name, f"{item!r} is no address or range of addresses")
+            reader.refuse(name, f"{item!r} is not an IP address or CIDR")
             return []
     return sorted(result)
 
@@ -57,9 +57,9 @@ def _password(reader: Reader) -> list[str]:
         return []
     form = reader.text("auth-secret-type", "auth-file")
     if form not in FILES:
-        reader.refuse("auth-secret-type", f"{form!r} is none of {', '.join(FILES)}")
+        reader.refuse("auth-secret-type", f"{form!r} is not one of {', '.join(FILES)}")
         return []
     path = reader.file("auth-secret", FILES[form])
-    realm = reader.matching("auth-realm", "", _REALM, "realm: it has a character that is not allowed there")
+    realm = reader.matching("auth-realm", "", _REALM, "realm: it contains a character that is not allowed")
     # A realm of `off` would disable authentication.
     return [f'auth_basic "{realm if realm != "off" else "off "}"', f"auth_basic_user_file {path}"]

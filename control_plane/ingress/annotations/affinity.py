@@ -66,9 +66,11 @@ def read(reader: Reader) -> Affinity | None:
     if same := reader.choice("session-cookie-samesite", "", ("None", "Lax", "Strict")):
         attributes += f"; SameSite={same}"
     if reader.flag("session-cookie-change-on-failure"):
-        reader.complain("session-cookie-change-on-failure", "not supported: the cookie changes when its pod is gone")
+        reader.complain(
+            "session-cookie-change-on-failure", "not supported: the cookie changes only when its pod is gone"
+        )
     return Affinity(
-        reader.matching("session-cookie-name", Affinity.name, _NAME, "name of a cookie"),
+        reader.matching("session-cookie-name", Affinity.name, _NAME, "cookie name"),
         reader.matching("session-cookie-path", "", _PATH, "path"),
         attributes,
         reader.flag("session-cookie-secure"),

@@ -41,7 +41,7 @@ def read(reader: Reader) -> ClientCertificates | None:
         lines.append(f"error_page 495 496 = {page}")
     subject = reader.text("auth-tls-match-cn")
     if subject and not (subject.startswith("CN=") and is_valid(subject)):
-        reader.refuse("auth-tls-match-cn", f"{subject!r} is no expression that begins with CN=")
+        reader.refuse("auth-tls-match-cn", f"{subject!r} is not a regular expression that begins with CN=")
     return ClientCertificates(tuple(lines), subject, reader.flag("auth-tls-pass-certificate-to-upstream"))
 
 

@@ -44,7 +44,7 @@ def read(reader: Reader) -> Cors | None:
     origins = [part.strip() for part in reader.text("cors-allow-origin", "*").split(",") if part.strip()]
     wrong = [origin for origin in origins if origin != "*" and not _ORIGIN.fullmatch(origin)]
     for origin in wrong:
-        reader.complain("cors-allow-origin", f"{origin!r} is no origin such as https://example.com, and left out")
+        reader.complain("cors-allow-origin", f"{origin!r} is ignored: expected an origin such as https://example.com")
     headers = {
         "Allow-Methods": reader.matching("cors-allow-methods", METHODS, _METHODS, "list of methods"),
         "Allow-Headers": reader.matching("cors-allow-headers", HEADERS, _HEADERS, "list of headers"),

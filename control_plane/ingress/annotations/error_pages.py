@@ -32,10 +32,13 @@ class Pages:
 
 def read(reader: Reader) -> ErrorPages | None:
     codes = reader.matching("custom-http-errors", "", _CODES, "list of codes from 400 to 599")
-    service = reader.matching("default-backend", "", _SERVICE, "name of a Service")
+    service = reader.matching("default-backend", "", _SERVICE, "Service name")
     if not service:
         if codes:
-            reader.complain("custom-http-errors", "there is no default-backend, so the pods' own answers stay")
+            reader.complain(
+                "custom-http-errors",
+                "has no effect without default-backend; the pods' own error responses are returned",
+            )
         return None
     found = dict.fromkeys(int(code) for code in re.findall("[0-9]+", codes))
     return ErrorPages(service, tuple(code for code in found if code != UNKNOWN))

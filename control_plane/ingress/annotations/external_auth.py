@@ -52,13 +52,13 @@ def read(reader: Reader) -> ExternalAuth | None:
         return None
     found = _URL.fullmatch(url)
     if found is None or len(url) > MAX_CHARS or int(found["port"] or 80) not in range(1, 65536):
-        reader.refuse("auth-url", f"{url[:MAX_CHARS]!r} is no URL of http or https")
+        reader.refuse("auth-url", f"{url[:MAX_CHARS]!r} is not a valid http or https URL")
         return None
     if (method := reader.text("auth-method").upper()) and method not in METHODS:
-        reader.refuse("auth-method", f"{method!r} is none of {', '.join(METHODS)}")
+        reader.refuse("auth-method", f"{method!r} is not one of {', '.join(METHODS)}")
     headers = reader.text("auth-response-headers")
     if headers and not _HEADERS.fullmatch(headers):
-        reader.refuse("auth-response-headers", f"{headers!r} is no list of headers")
+        reader.refuse("auth-response-headers", f"{headers!r} is not a valid list of headers")
         headers = ""
     try:
         path = fill(found["path"], REQUEST)
@@ -84,14 +84,14 @@ def _signin(reader: Reader) -> str:
     if not url:
         return ""
     if not _URL.fullmatch(url) or len(url) > MAX_CHARS:
-        reader.refuse("auth-signin", f"{url[:MAX_CHARS]!r} is no URL of http or https")
+        reader.refuse("auth-signin", f"{url[:MAX_CHARS]!r} is not a valid http or https URL")
         return ""
     try:
         filled = fill(url, REQUEST)
     except TemplateError as error:
         reader.refuse("auth-signin", str(error))
         return ""
-    parameter = reader.matching("auth-signin-redirect-param", "rd", _WORD, "name of a parameter")
+    parameter = reader.matching("auth-signin-redirect-param", "rd", _WORD, "parameter name")
     _, mark, query = filled.partition("?")
     if any(part.startswith(f"{parameter}=") for part in query.split("&")):
         return filled

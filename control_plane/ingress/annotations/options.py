@@ -93,7 +93,8 @@ class _Alone(Reader):
     def optional_file(self, name: str, kind: str) -> str:
         raise _NeedsSecretsError
 
-    file = optional_file
+    def file(self, name: str, kind: str) -> str:
+        raise _NeedsSecretsError
 
 
 @functools.lru_cache(8192)
@@ -115,7 +116,9 @@ def _read(reader: Reader) -> tuple[Options, list[str], dict[str, str]]:
     target = reader.text("rewrite-target")
     rewrite: str | None = target
     if target and (len(target) > MAX_CHARS or not _TARGET.fullmatch(target)):
-        reader.complain("rewrite-target", f"{target[:MAX_CHARS]!r} is no path, which may have $1 to $9")
+        reader.complain(
+            "rewrite-target", f"{target[:MAX_CHARS]!r} is not a valid path; the only variables allowed are $1 to $9"
+        )
         rewrite = None
     options = Options(
         rewrite=rewrite,
@@ -135,7 +138,9 @@ def _read(reader: Reader) -> tuple[Options, list[str], dict[str, str]]:
         aliases=_aliases(reader),
         host_header=_host_header(reader),
         prefix_header=reader.matching("x-forwarded-prefix", "", _TARGET, "path"),
-        connection_header=reader.matching("connection-proxy-header", "", _CONNECTION, "close or keep-alive"),
+        connection_header=reader.matching(
+            "connection-proxy-header", "", _CONNECTION, "Connection header: use close or keep-alive"
+        ),
         logged=reader.flag("enable-access-log", True),
         canary=reader.flag("canary"),
     )
@@ -147,7 +152,7 @@ def _moved(reader: Reader) -> tuple[int, str] | None:
         if not (url := reader.text(f"{kind}-redirect")):
             continue
         if len(url) > MAX_CHARS or not _URL.fullmatch(url):
-            reader.refuse(f"{kind}-redirect", f"{url[:MAX_CHARS]!r} is no URL of http or https")
+            reader.refuse(f"{kind}-redirect", f"{url[:MAX_CHARS]!r} is not a valid http or https URL")
             return None
         return int(reader.choice(f"{kind}-redirect-code", code, REDIRECTS)), url
     return None
@@ -170,5 +175,8 @@ def _aliases(reader: Reader) -> tuple[str, ...]:
         if len(name) <= 253 and _ALIAS.fullmatch(name):
             found.append(name)
         elif name:
-            reader.complain("server-alias", f"{name[:MAX_CHARS]!r} is no host, and expressions are not supported")
+            reader.complain(
+                "server-alias",
+                f"{name[:MAX_CHARS]!r} is not a valid host name; regular expressions are not supported",
+            )
     return tuple(found)

@@ -58,7 +58,7 @@ def refused(annotations: Mapping[str, str]) -> dict[str, str]:
     for askers, whole_host in (("auth-tls-secret",), True), (("auth-type", "auth-url"), False):
         if not any(annotations.get(PREFIX + asker, "").strip() for asker in askers):
             mine = (name for name in protecting if _is(name, ("auth-",)) and covers_hosts([name]) is whole_host)
-            found = {name: f"there is no {' nor '.join(askers)}" for name in mine} | found
+            found = {name: f"requires {' or '.join(askers)}" for name in mine} | found
     return found
 
 
@@ -66,7 +66,7 @@ def ignored(annotations: Mapping[str, str]) -> list[str]:
     """Return warnings for the unsupported annotations that only tune behaviour and are ignored."""
     found = (name for name, value in annotations.items() if name.startswith(PREFIX) and value.strip())
     return [
-        f"annotation {name} is not supported and ignored"
+        f"annotation {name} is not supported and will be ignored"
         for name in sorted(found)
         if _state(name) is Support.IGNORED or (_state(name) is None and not knows(name))
     ]

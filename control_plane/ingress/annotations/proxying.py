@@ -80,12 +80,12 @@ def read(reader: Reader) -> Proxying:
 
 
 def _hashed(reader: Reader) -> str:
-    text = reader.matching("upstream-hash-by", "", _KEY, "text with variables of nginx")
+    text = reader.matching("upstream-hash-by", "", _KEY, "hash key of text and nginx variables")
     known = {name: f"${{{name}}}" for name in re.findall(r"\w+", text, re.ASCII) if _HASHED.fullmatch(name)}
     try:
         return fill(text, known)
     except TemplateError as error:
-        reader.refuse("upstream-hash-by", f"{error}: only variables of the request can be had")
+        reader.refuse("upstream-hash-by", f"{error}: only request variables are allowed")
         return ""
 
 
@@ -96,7 +96,7 @@ def _limits(reader: Reader, module: str) -> Iterator[str]:
             yield f"{module}_{name}_timeout {seconds}s"
     if text := reader.text("proxy-next-upstream"):
         if wrong := sorted(set(text.split()) - set(NEXT)):
-            reader.complain("proxy-next-upstream", f"{wrong[0]!r} is none of {', '.join(NEXT)}")
+            reader.complain("proxy-next-upstream", f"{wrong[0]!r} is not one of {', '.join(NEXT)}")
         else:
             yield f"{module}_next_upstream {' '.join(dict.fromkeys(text.split()))}"
     if seconds := reader.number("proxy-next-upstream-timeout", 0):
@@ -108,7 +108,7 @@ def _limits(reader: Reader, module: str) -> Iterator[str]:
 def _bodies(reader: Reader) -> Iterator[str]:
     if (size := reader.matching("proxy-body-size", "1m", SIZE, "size")) != "1m":
         yield f"client_max_body_size {size}"
-    if size := reader.matching("client-body-buffer-size", "", BUFFER, "size of a buffer"):
+    if size := reader.matching("client-body-buffer-size", "", BUFFER, "buffer size"):
         yield f"client_body_buffer_size {size}"
     if reader.choice("proxy-request-buffering", "on", ("on", "off")) == "off":
         yield "proxy_request_buffering off"
@@ -118,7 +118,7 @@ def _buffers(reader: Reader) -> Iterator[str]:
     """Yield the buffer directives. Report and skip inconsistent sizes, which nginx would reject."""
     if reader.choice("proxy-buffering", "off", ("on", "off")) == "on":
         yield "proxy_buffering on"
-    size = reader.matching("proxy-buffer-size", BUFFER_SIZE, BUFFER, "size of a buffer")
+    size = reader.matching("proxy-buffer-size", BUFFER_SIZE, BUFFER, "buffer size")
     if _bytes(size) < 1 << 10:
         reader.complain("proxy-buffer-size", f"{size!r} is less than 1k")
         size = BUFFER_SIZE
@@ -126,11 +126,14 @@ def _buffers(reader: Reader) -> Iterator[str]:
     if (size, count) != (BUFFER_SIZE, BUFFERS):
         yield f"proxy_buffer_size {size}"
         yield f"proxy_buffers {count} {size}"
-    if busy := reader.matching("proxy-busy-buffers-size", "", BUFFER, "size of a buffer"):
+    if busy := reader.matching("proxy-busy-buffers-size", "", BUFFER, "buffer size"):
         if _bytes(size) <= _bytes(busy) <= _bytes(size) * (count - 1):
             yield f"proxy_busy_buffers_size {busy}"
         else:
-            reader.complain("proxy-busy-buffers-size", f"{busy!r} is not between one buffer and all but one")
+            reader.complain(
+                "proxy-busy-buffers-size",
+                f"{busy!r} must be between the size of one buffer and that of all buffers but one",
+            )
     if most := reader.matching("proxy-max-temp-file-size", "", SIZE, "size"):
         if _bytes(most) == 0 or _bytes(most) >= 2 * _bytes(size):
             yield f"proxy_max_temp_file_size {most}"
@@ -142,14 +145,16 @@ def _answers(reader: Reader) -> Iterator[str]:
     if (version := reader.choice("proxy-http-version", "1.1", ("1.0", "1.1"))) != "1.1":
         yield f"proxy_http_version {version}"
     for name in ("cookie-domain", "cookie-path"):
-        if pair := reader.matching(f"proxy-{name}", "", _PAIR, "`off` nor two words, what is replaced and by what"):
+        if pair := reader.matching(
+            f"proxy-{name}", "", _PAIR, "value: use `off`, or the text to replace followed by its replacement"
+        ):
             yield f"proxy_{name.replace('-', '_')} {' '.join(pair.split())}"
     origin = reader.matching("proxy-redirect-from", "off", _PLACE, "address")
     target = reader.matching("proxy-redirect-to", "off", _PLACE, "address")
     if origin not in ("off", "default") and target != "off":
         yield f"proxy_redirect {origin} {target}"
     elif origin == "default":
-        reader.complain("proxy-redirect-from", "'default' is not supported and ignored")
+        reader.complain("proxy-redirect-from", "'default' is not supported and will be ignored")
 
 
 def _tls(reader: Reader, module: str) -> tuple[list[str], bool]:
@@ -162,7 +167,7 @@ def _tls(reader: Reader, module: str) -> tuple[list[str], bool]:
         if pair := reader.optional_file("proxy-ssl-secret", CERTIFICATE):
             lines += [f"ssl_certificate {pair}", f"ssl_certificate_key {pair}"]
     elif verify:
-        reader.refuse("proxy-ssl-verify", "there is no proxy-ssl-secret with a ca.crt to check certificates by")
+        reader.refuse("proxy-ssl-verify", "requires a proxy-ssl-secret with a ca.crt to verify certificates")
     name = reader.matching("proxy-ssl-name", "", _NAME, "name")
     if verify:
         lines += ["ssl_verify on", f"ssl_verify_depth {reader.number('proxy-ssl-verify-depth', 1, most=100)}"]

@@ -66,21 +66,21 @@ class Reader:
         if not text:
             return default
         if not re.fullmatch("[0-9]{1,9}", text, re.ASCII) or not least <= int(text) <= most:
-            self.complain(name, f"{text!r} is no number from {least} to {most}")
+            self.complain(name, f"{text!r} is not a number from {least} to {most}")
             return default
         return int(text)
 
     def choice(self, name: str, default: str, choices: Collection[str]) -> str:
         text = self.text(name)
         if text and text not in choices:
-            self.complain(name, f"{text!r} is none of {', '.join(choices)}")
+            self.complain(name, f"{text!r} is not one of {', '.join(choices)}")
             return default
         return text or default
 
     def matching(self, name: str, default: str, pattern: re.Pattern[str], what: str) -> str:
         text = self.text(name)
         if text and (len(text) > MAX_CHARS or not pattern.fullmatch(text)):
-            self.complain(name, f"{text[:MAX_CHARS]!r} is no {what}")
+            self.complain(name, f"{text[:MAX_CHARS]!r} is not a valid {what}")
             return default
         return text or default
 
@@ -91,7 +91,7 @@ class Reader:
         """
         space, _, secret = self.text(name).rpartition("/")
         if space not in ("", self.namespace):
-            self.refuse(name, f"secret {space}/{secret} is of another namespace")
+            self.refuse(name, f"secret {space}/{secret} is in another namespace")
             return ""
         path = self.optional_file(name, kind)
         if not path:

@@ -12,10 +12,10 @@ from typing import Final
 
 
 class Support(enum.Enum):
-    DONE = "done"
+    DONE = "supported"
     IGNORED = "ignored, with an event"
-    REFUSED = "the Ingress answers 503"
-    HOST_REFUSED = "its hosts answer 503"
+    REFUSED = "the Ingress returns 503"
+    HOST_REFUSED = "its hosts return 503"
 
 
 _DONE: Final = """

@@ -55,7 +55,9 @@ def assign(gateways: Sequence[JsonObject], ranges: Ranges) -> dict[str, int | Pr
         if _asked(gateway):
             slot = _certain(_asked(gateway), ranges, holders)
         else:
-            slot = next(free, 0) or Problem("AddressNotAssigned", f"other Gateways have all addresses of {ranges}")
+            slot = next(free, 0) or Problem(
+                "AddressNotAssigned", f"all addresses of {ranges} are in use by other Gateways"
+            )
         found[meta.key(gateway)] = slot
         if isinstance(slot, int):
             holders[slot] = meta.key(gateway)
@@ -74,5 +76,5 @@ def _certain(asked: Sequence[str], ranges: Ranges, holders: dict[int, str]) -> i
         if ranges.slot(address) != slot:
             return Problem("AddressNotUsable", f"a Gateway cannot have both {asked[0]} and {address}")
     if slot in holders:
-        return Problem("AddressNotUsable", f"Gateway {holders[slot]} has {asked[0]}")
+        return Problem("AddressNotUsable", f"Gateway {holders[slot]} already uses {asked[0]}")
     return slot

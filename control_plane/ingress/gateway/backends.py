@@ -90,7 +90,7 @@ class Backends:
             place = f"{meta.namespace(obj)}/{target['name']}", str(target.get("sectionName") or "")
             rivals = self._by_target.setdefault(place, [])
             if rivals:
-                said = f"the older {references.shown(rivals[0].obj)} is for Service {target['name']} too"
+                said = f"the older {references.shown(rivals[0].obj)} also targets Service {target['name']}"
                 policy.refused = policy.refused or Problem("Conflicted", said)
             rivals.append(policy)
 

@@ -151,14 +151,14 @@ class Gateways:
                 return await self._nginx.refusal(self._alone(self._write(trial)))
 
             if number == 0 and (said := await check([])):
-                raise NginxError(f"nginx refuses any configuration: {said}")
+                raise NginxError(f"nginx rejects even the base configuration: {said}")
             blamed = await culprits(layer, check) if layer else []
             for obj, said in blamed:
-                log.warning("nginx refuses an object, the others are served", object=meta.key(obj), error=said)
+                log.warning("nginx rejected an object, serving the others", object=meta.key(obj), error=said)
                 self._refusals[meta.uid(obj)] = meta.generation(obj), said
             if blamed:
                 return
-        raise NginxError("nginx refused a configuration that it accepts now")
+        raise NginxError("nginx rejected the configuration but accepted it on a retry")
 
     def served(self) -> None:
         """Note that nginx now serves the last prepared plan, so the statuses may be updated to match it."""

@@ -122,7 +122,7 @@ def _check_text(what: str, text: str) -> None:
     if _CONTROL.search(text):
         raise ProblemError(UNSUPPORTED, f"{what} has a line break or another control character")
     if len(quote(literal(text)).encode()) > MAX_WORD_BYTES:
-        raise ProblemError(UNSUPPORTED, f"{what} is longer than nginx takes")
+        raise ProblemError(UNSUPPORTED, f"{what} is too long for nginx")
 
 
 def _mirror(mirror: JsonObject, mirrored: Callable[[JsonObject], Backend | None]) -> list[Mirror]:

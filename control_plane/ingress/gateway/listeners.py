@@ -78,7 +78,7 @@ def read(objects: Objects, gateway: JsonObject, owner: JsonObject, *, streams: b
     found = [Listener(owner, spec) for spec in meta.spec(owner)["listeners"]]
     for listener in found:
         if listener.protocol not in KINDS:
-            said = f"protocol {listener.protocol} is not supported; these are: {', '.join(KINDS)}"
+            said = f"protocol {listener.protocol} is not supported; supported protocols: {', '.join(KINDS)}"
             listener.refused = Problem("UnsupportedProtocol", said)
             continue
         if listener.protocol in STREAMS and not streams:
@@ -109,7 +109,7 @@ def _read_certificate(objects: Objects, listener: Listener) -> None:
     if tls.get("options"):
         listener.refused = Problem(UNSUPPORTED, f"tls.options are not supported: {', '.join(tls['options'])}")
     elif len(named) != 1:
-        said = f"tls.certificateRefs has {len(named)} entries, and must have one: each certificate needs its listener"
+        said = f"tls.certificateRefs has {len(named)} entries but must have one: use one listener per certificate"
         listener.refused = Problem(UNSUPPORTED, said)
     try:
         paths = [references.certificate(objects, listener.owner, each, "InvalidCertificateRef") for each in named]
@@ -136,7 +136,7 @@ def _read_clients(objects: Objects, gateway: JsonObject, listener: Listener) -> 
     if errors:
         listener.unresolved = listener.unresolved or errors[0].problem
     if not path:
-        listener.refused = Problem("NoValidCACertificate", "no authority for clients' certificates can be used")
+        listener.refused = Problem("NoValidCACertificate", "there is no usable CA to verify client certificates")
 
 
 def mark_conflicts(own: Sequence[Listener], earlier: Sequence[Listener]) -> None:

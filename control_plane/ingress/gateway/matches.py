@@ -121,8 +121,10 @@ def _in_query(text: str) -> str:
 def _expression(text: str) -> str:
     """Return a user's regular expression as a group. Raises ProblemError if its syntax is not supported."""
     if not path_expressions.is_valid(text.removeprefix(_ANY_CASE)):
-        limit = f"Perl and Python have in common, up to {path_expressions.MAX_CHARS} characters of ASCII"
-        raise ProblemError(UNSUPPORTED, f"{text!r} is not among the regular expressions that {limit}")
+        limit = f"Perl and Python have in common, and at most {path_expressions.MAX_CHARS} ASCII characters"
+        raise ProblemError(
+            UNSUPPORTED, f"{text!r} is not a supported regular expression: use only syntax that {limit}"
+        )
     return f"(?:{text})"
 
 
@@ -142,5 +144,5 @@ def _whole(expression: str, *, present: bool = False) -> str:
 def _fitting(expression: str) -> str:
     """Return the expression unchanged. Raises ProblemError if it is too long for nginx."""
     if len(expression) + expression.count("\\") > MAX_WORD_BYTES:
-        raise ProblemError(UNSUPPORTED, "a value to match is longer than nginx takes")
+        raise ProblemError(UNSUPPORTED, "a match value is too long for nginx")
     return expression

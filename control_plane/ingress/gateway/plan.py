@@ -109,7 +109,7 @@ def build(objects: Objects, machine: Machine, refusals: Mapping[str, str] = Mapp
 
 def _by_nginx(refusals: Mapping[str, str], obj: JsonObject, reason: str) -> Problem | None:
     said = refusals.get(meta.uid(obj))
-    return Problem(reason, f"nginx refuses it: {said}") if said else None
+    return Problem(reason, f"rejected by nginx: {said}") if said else None
 
 
 def _parameters(holder: JsonObject, whose: str) -> Problem | None:
@@ -157,7 +157,7 @@ def _add_set(
     allowed = (meta.spec(gateway.obj).get("allowedListeners") or {}).get("namespaces") or {}
     parent = references.shown(gateway.obj)
     if not references.admits(objects, allowed, gateway.obj, obj):
-        found.refused = Problem("NotAllowed", f"the allowedListeners of {parent} do not hold this namespace")
+        found.refused = Problem("NotAllowed", f"the allowedListeners of {parent} do not include this namespace")
     elif gateway.refused:
         found.refused = Problem("ParentNotAccepted", f"{parent} is not accepted")
     elif not refused:
@@ -188,18 +188,18 @@ def _attach(
         and references.admits(objects, each.spec["allowedRoutes"]["namespaces"], each.owner, route.obj)
     ]
     if not chosen:
-        said = f"no listener of {whose} allows a {route.kind} of namespace {meta.namespace(route.obj)}"
+        said = f"no listener of {whose} allows a {route.kind} from namespace {meta.namespace(route.obj)}"
         return Problem("NotAllowedByListeners", said)
     names = meta.spec(route.obj).get("hostnames") or ()
     fitting = [(each, common) for each in chosen if (common := hostnames.in_common(each.hostname, names))]
     if not fitting:
-        return Problem("NoMatchingListenerHostname", f"no listener of {whose} is for one of its hostnames")
+        return Problem("NoMatchingListenerHostname", f"no listener of {whose} matches any of the route's hostnames")
     obstacles = [_obstacle(route, gateway, each) for each, _ in fitting]
     if all(obstacles):
         return obstacles[0]
     for (listener, common), obstacle in zip(fitting, obstacles, strict=True):
         if obstacle:
-            route.left_out.append(f"not on listener {listener.spec['name']} of {whose}: {obstacle.message}")
+            route.left_out.append(f"not attached to listener {listener.spec['name']} of {whose}: {obstacle.message}")
         else:
             listener.routes[meta.uid(route.obj)] = route, common
     for policy in route.policies:

@@ -67,7 +67,9 @@ def follow(
     namespace = str(reference.get("namespace") or meta.namespace(source))
     if reference.get("group") or kind not in kinds:
         whole = ".".join(filter(None, (kind, reference.get("group"))))
-        raise ProblemError(reasons[0], f"{name} is of kind {whole}; only {' and '.join(kinds)} can be named here")
+        raise ProblemError(
+            reasons[0], f"{name} is of kind {whole}; only {' and '.join(kinds)} can be referenced here"
+        )
     if namespace != meta.namespace(source) and not _is_granted(objects, source, kind, namespace, name):
         whom = f"a {source['kind']} of namespace {meta.namespace(source)}"
         raise ProblemError(NOT_PERMITTED, f"no ReferenceGrant in {namespace} lets {whom} refer to {kind} {name}")

@@ -123,7 +123,11 @@ class _Reader:
             weight, backend = reference.get("weight", 1), self._backend(reference) if reference else None
             found = filters.read([*(spec.get("filters") or ()), *(reference.get("filters") or ())], self._backend)
             if found.extension:
-                self._note(Problem("InvalidKind", f"ExtensionRef {found.extension} is no filter of this controller"))
+                self._note(
+                    Problem(
+                        "InvalidKind", f"ExtensionRef {found.extension} is not a filter that this controller supports"
+                    )
+                )
                 yield Target(weight)
             else:
                 yield Target(weight, backend, found)

@@ -33,7 +33,9 @@ STREAM_FEATURES: Final = ("TCPRoute", "TLSRoute", "TLSRouteModeMixed", "TLSRoute
 SHARED: Final = {"parents": ("parentRef", 32), "ancestors": ("ancestorRef", 16)}
 """The status lists that other controllers also write, each with its identifying field and maximum length."""
 MAX_MESSAGE_CHARS: Final = 32768
-_TIMEOUTS: Final = "its timeouts limit how long a backend is silent: nginx does not cut an answer that keeps coming"
+_TIMEOUTS: Final = (
+    "timeouts limit only how long a backend is idle: nginx does not cut off a response that is still streaming"
+)
 
 
 class Wanted(NamedTuple):
@@ -97,7 +99,7 @@ def _of_gateway(gateway: Gateway, machine: Machine) -> JsonObject:
     of_listeners = Problem("ListenersNotResolved", "; ".join(unresolved)) if unresolved else None
     conditions.append(_holds("ResolvedRefs", gateway.unresolved or of_listeners))
     if any(check.get("mode") == listeners.INSECURE for check in listeners.client_checks(gateway.obj).values()):
-        said = "clients are let in without a valid certificate"
+        said = "clients are admitted without a valid certificate"
         conditions.append(_condition("InsecureFrontendValidationMode", True, "ConfigurationChanged", said))
     addresses = machine.ranges.addresses(gateway.slot) if gateway.slot else []
     return {

@@ -70,7 +70,9 @@ class Watched:
             except ApiError as error:
                 if error.code == 404:
                     log.warning(
-                        "a kind is not served in the version that is needed", kind=kind, version=version(kind)
+                        "the API server does not serve a required version of a Gateway API kind",
+                        kind=kind,
+                        version=version(kind),
                     )
                     return None
 

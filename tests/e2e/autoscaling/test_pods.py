@@ -355,7 +355,7 @@ def test_vpa_reports_that_its_admission_webhook_is_down(space: Cluster) -> None:
 
     said = space.eventually(away, poll_s=0.5, what="it says that it holds")
     assert (said["status"], said["reason"]) == ("True", "AdmissionWebhookAway")
-    assert "the admission webhook is away" in said["message"]
+    assert "the admission webhook is down" in said["message"]
     events = space.get("events", "-n", SPACE, "--field-selector=involvedObject.name=held")["items"]
     assert said["message"] in [item["message"] for item in events]
     space.eventually(held, equals={}, what="the webhook is back")
@@ -387,7 +387,7 @@ def test_autoscalers_hold_and_report_while_metrics_server_is_down(space: Cluster
         space.kill("metrics-1")
         # Until the API is found to be away, it may be that it had nothing of the pod yet.
         space.eventually(lambda: re.search("unable to fetch metrics.*metrics API", pods()))
-        space.eventually(lambda: re.search("metrics API.*gives nothing", requests()))
+        space.eventually(lambda: re.search("^cannot fetch pod metrics: ", requests()))
         assert replicas(space, "off") == 1
         assert target_of_off() == before
     space.eventually(lambda: condition(space, "off", "MetricsMissing", "vpa"), equals={}, what="it is back")

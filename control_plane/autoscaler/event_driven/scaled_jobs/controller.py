@@ -99,7 +99,7 @@ class ScaledJobController(Controller[Config]):
             await self._write(item, {}, ("Ready", True, READY), words.paused(item, KIND, is_paused=True))
             return None
         notes = [
-            f"spec.triggers[{index}] is asked each pollingInterval: a ScaledJob takes no pushes"
+            f"spec.triggers[{index}] is polled every pollingInterval: ScaledJobs do not support push streams"
             for index, trigger in enumerate(meta.spec(item)["triggers"])
             if trigger["type"] == "external-push"
         ]

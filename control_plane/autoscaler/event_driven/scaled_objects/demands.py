@@ -90,5 +90,5 @@ def _of_formula(
     if reading is not None:
         return reading.demand(running)
     if instead is None:
-        raise TriggerFailure(f"{FIELD}.formula gives nil, and there is no spec.fallback")
+        raise TriggerFailure(f"{FIELD}.formula evaluates to nil and spec.fallback is not set")
     return instead

@@ -58,24 +58,24 @@ class FormulaError(ValueError):
 
 def _number(value: object) -> float:
     if not isinstance(value, float):
-        raise FormulaError(f"a number is needed, not {_kind(value)}")
+        raise FormulaError(f"expected a number, got {_kind(value)}")
     return value
 
 
 def _truth(value: object) -> bool:
     if not isinstance(value, bool):
-        raise FormulaError(f"a condition is needed, not {_kind(value)}")
+        raise FormulaError(f"expected a boolean, got {_kind(value)}")
     return value
 
 
 def _array(value: object) -> list[Any]:
     if not isinstance(value, list):
-        raise FormulaError(f"an array is needed, not {_kind(value)}")
+        raise FormulaError(f"expected an array, got {_kind(value)}")
     return value
 
 
 def _kind(value: object) -> str:
-    return {float: "a number", bool: "a condition", list: "an array"}.get(type(value), "nil")
+    return {float: "a number", bool: "a boolean", list: "an array"}.get(type(value), "nil")
 
 
 def _single(value: object) -> object:
@@ -174,7 +174,7 @@ def _parse(text: str) -> Tree[Any]:
     try:
         return _parser().parse(text)
     except UnexpectedInput as error:
-        raise FormulaError(f"it cannot be read from {text[error.pos_in_stream or 0 :][:20]!r} on") from None
+        raise FormulaError(f"syntax error at {text[error.pos_in_stream or 0 :][:20]!r}") from None
 
 
 class _Walk:

@@ -169,7 +169,9 @@ class KedaController(ScaledObjectController):
                 if target.replicas != original:
                     await self.scale(item, scaled, target, int(original))
         except (TriggerError, UnknownKind) as error:
-            log.warning("a target is left as it is", scaled_object=meta.key(item), error=error)
+            log.warning(
+                "cannot restore the target's original replica count", scaled_object=meta.key(item), error=error
+            )
         left = [name for name in meta.finalizers(item) if name != FINALIZER]
         patch = {"metadata": {"uid": meta.uid(item), "finalizers": left or None}}
         try:

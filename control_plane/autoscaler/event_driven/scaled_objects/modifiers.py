@@ -46,7 +46,7 @@ def modifiers_of(given: JsonObject, triggers: Sequence[JsonObject]) -> Modifiers
     if not given.get("formula"):
         raise TriggerError(f"{FIELD}.formula is required")
     if target is None or target <= 0:
-        raise TriggerError(f"{FIELD}.target must be a number, more than 0")
+        raise TriggerError(f"{FIELD}.target must be a number greater than 0")
     if activation is None:
         raise TriggerError(f"{FIELD}.activationTarget must be a number")
     if kind not in (AVERAGE_VALUE, VALUE):

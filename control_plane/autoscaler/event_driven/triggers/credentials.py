@@ -78,7 +78,7 @@ class Credentials:
         is_cluster = kind == "ClusterTriggerAuthentication"
         found = self._cluster_authentication(name) if is_cluster else self._authentication(f"{namespace}/{name}")
         if found is None:
-            raise TriggerFailure(f"there is no {kind} {name}")
+            raise TriggerFailure(f"{kind} {name} not found")
         spec, space = meta.spec(found), CLUSTER_NAMESPACE if is_cluster else namespace
         for source in OTHER_SOURCES:
             if spec.get(source) and spec[source] != {"provider": "none"}:
@@ -102,7 +102,7 @@ class Credentials:
         try:
             return base64.b64decode(text).decode()
         except (binascii.Error, UnicodeDecodeError):
-            raise TriggerFailure(f"the key {key} of the Secret {name} is no text") from None
+            raise TriggerFailure(f"the key {key} of the Secret {name} is not valid text") from None
 
     async def config(self, namespace: str, name: str, key: str) -> str:
         """Return one key of a ConfigMap. Raises TriggerFailure or ApiError if it cannot be read."""
@@ -179,7 +179,7 @@ class _Environment:
             reference = source["configMapKeyRef"]
             return await self._sources.config(self._namespace, reference["name"], reference["key"])
         if source:
-            raise TriggerFailure(f"the variable {item['name']} is known in the pod only")
+            raise TriggerFailure(f"the variable {item['name']} can only be resolved inside the pod")
         text = str(item.get("value") or "")
         for name in _REFERENCE.findall(text) if depth < 1 else ():
             text = text.replace(f"$({name})", await self._of(container, name, depth=depth + 1))

@@ -29,12 +29,12 @@ class DatabaseTrigger:
         Raises TriggerFailure unless the row is a single number. The message never includes database contents.
         """
         if row is None:
-            raise TriggerFailure("the query gives no row")
+            raise TriggerFailure("the query returned no rows")
         if len(row) != 1:
-            raise TriggerFailure(f"the query gives {len(row)} columns, not one")
+            raise TriggerFailure(f"the query returned {len(row)} columns, expected one")
         if row[0] is None:
-            raise TriggerFailure("the query gives NULL: COALESCE(…, 0) makes a number of it")
+            raise TriggerFailure("the query returned NULL: use COALESCE(…, 0) to get a number")
         value = decimal_of(str(row[0]))
         if value is None:
-            raise TriggerFailure("the query gives no number")
+            raise TriggerFailure("the query did not return a number")
         return [self.goal.reading(value)]

@@ -93,7 +93,7 @@ class ExternalTrigger:
 def _machine_authorities() -> bytes:
     path = ssl.get_default_verify_paths().cafile
     if path is None:
-        raise TriggerFailure("this machine trusts no authority: give caCert by an authenticationRef")
+        raise TriggerFailure("this machine has no system CA bundle: provide caCert through an authenticationRef")
     return Path(path).read_bytes()
 
 
@@ -102,12 +102,12 @@ def parse(given: Parameters) -> ExternalTrigger:
     for name in ("tlsCertFile", "caCert", "tlsClientCert", "tlsClientKey"):
         if name in given.metadata:
             raise given.wrong(
-                name, "is not supported: give caCert, tlsClientCert, tlsClientKey by an authenticationRef"
+                name, "is not supported: provide caCert, tlsClientCert and tlsClientKey through an authenticationRef"
             )
     tls = given.tls("caCert", "tlsClientCert", "tlsClientKey")
     encrypted = given.flag("enableTLS") or tls.is_given
     if encrypted and tls.unsafe:
-        raise given.wrong("unsafeSsl", "is not supported: give the scaler's authority as caCert")
+        raise given.wrong("unsafeSsl", "is not supported: provide the scaler's CA as caCert")
     # A resolved variable keeps its `FromEnv` key, which is what scalers expect.
     metadata = {
         name: given.found.env.get(name.removesuffix(FROM_ENV), "") if name.endswith(FROM_ENV) else value

@@ -84,7 +84,7 @@ class Brokers:
             _check(code, f"the topic {name}")
             leaders = {number: leader for _, number, leader, *_ in partitions if counts(number)}
             if not leaders:
-                raise TriggerFailure(f"the topic {name} has no partition of partitionLimitation")
+                raise TriggerFailure(f"the topic {name} has no partition within partitionLimitation")
             for number, leader in leaders.items():
                 if leader not in brokers:
                     raise TriggerFailure(f"the partition {name}/{number} has no leader")

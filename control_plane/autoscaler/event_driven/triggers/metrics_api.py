@@ -51,7 +51,7 @@ class MetricsApiTrigger:
         # Pods come and go, so use the endpoints that responded and ignore the rest.
         values = [each for each in found if not isinstance(each, str)]
         if not values:
-            raise TriggerFailure(f"none of {len(found)} endpoints gives the metric: {found[0]}")
+            raise TriggerFailure(f"none of the {len(found)} endpoints returned the metric: {found[0]}")
         return [self.goal.reading(AGGREGATIONS[self.aggregation](values))]
 
 

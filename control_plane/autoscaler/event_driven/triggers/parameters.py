@@ -110,7 +110,7 @@ class Parameters:
         if text not in choices:
             raise self.wrong(name, f"{text!r} is not supported, only {', '.join(choices)}")
         if self.found.auth.get(name, "").strip() not in ("", text):
-            raise self.wrong(name, "differs from that of the authentication: give it in one place")
+            raise self.wrong(name, "conflicts with the value in the authentication: set it in only one place")
         return text
 
     def number(self, name: str, default: int | None, least: int) -> int:
@@ -168,7 +168,7 @@ class Parameters:
         try:
             seconds = float(text) / 1000 if text.isdecimal() else durations.parse_go(text)
         except ValueError as error:
-            raise self.wrong("timeout", f"is no duration: {error}") from None
+            raise self.wrong("timeout", f"is not a valid duration: {error}") from None
         if not 0 < seconds <= 60:
             raise self.wrong("timeout", "must be more than 0 and at most a minute")
         return seconds
@@ -196,7 +196,7 @@ class Parameters:
         return Tls(auth.get(ca, ""), shown, auth.get(key, ""), auth.get("keyPassword", ""), self.flag("unsafeSsl"))
 
     def unused_tls(self, advice: str) -> TriggerError:
-        return TriggerError(f"{self.where}.authenticationRef asks for TLS, which would not be used: {advice}")
+        return TriggerError(f"{self.where}.authenticationRef has TLS settings that would not be used: {advice}")
 
     def wrong(self, name: str, problem: str) -> TriggerError:
         return TriggerError(f"{self.where}.metadata.{name} {problem}")

@@ -120,10 +120,13 @@ def _of_connection(given: Parameters) -> dict[str, str]:
         words = {key: re.sub(r"\\(.)", r"\1", quoted or plain) for key, quoted, plain in _PAIR.findall(text)}
     for keyword in words:
         if keyword in ("sslrootcert", "sslcert", "sslkey"):
-            raise given.wrong("connection", f"has {keyword}, a file: give ca, cert and key by an authenticationRef")
+            raise given.wrong(
+                "connection",
+                f"has {keyword}, but files are not supported: provide ca, cert and key through an authenticationRef",
+            )
         if keyword not in _KEYWORDS:
             raise given.wrong("connection", f"has {keyword}, which is not supported")
     mode = given.text("sslmode")
     if mode and words.setdefault("sslmode", mode) != mode:
-        raise given.wrong("sslmode", "differs from that of the connection: give it in one place")
+        raise given.wrong("sslmode", "conflicts with the value in the connection string: set it in only one place")
     return words

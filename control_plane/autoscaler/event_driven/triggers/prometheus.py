@@ -36,7 +36,7 @@ class PrometheusTrigger:
             return [self.goal.reading(found[0].value)]
         if self.ignores_none:
             return [self.goal.reading(0.0)]
-        raise TriggerFailure(f"prometheus query {self.query} gives {found[0].value if found else 'nothing'}")
+        raise TriggerFailure(f"prometheus query {self.query} returned {found[0].value if found else 'nothing'}")
 
 
 def parse(given: Parameters) -> PrometheusTrigger:

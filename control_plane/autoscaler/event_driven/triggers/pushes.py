@@ -61,7 +61,7 @@ class Listener:
                 await self.trigger.listen(self._reach, self._heard)
             except (RpcError, DecodeError, TriggerFailure, NoEndpoint, OSError) as error:
                 log.warning(
-                    "a scaler's stream broke", owner=f"{self._reach.namespace}/{self._reach.name}", error=error
+                    "external scaler stream failed", owner=f"{self._reach.namespace}/{self._reach.name}", error=error
                 )
             await asyncio.sleep(self._retry_s)
             self._retry_s = min(self._retry_s * 2, LAST_RETRY_S)

@@ -110,7 +110,7 @@ class ManagementTrigger:
                 raise TriggerFailure("regex matches more queues than can be recovered at once: raise pageSize")
             rows = [self._figures(queue) for queue in (found["items"] if self.operation else [found])]
         except (ValueError, TypeError, KeyError, AttributeError):
-            raise TriggerFailure(f"{self.server.host}: the answer is not of RabbitMQ's management API") from None
+            raise TriggerFailure(f"{self.server.host}: the response is not from RabbitMQ's management API") from None
         combine = OPERATIONS[self.operation or "sum"]
         messages, published, delivered = map(combine, zip(*rows or [(0.0, 0.0, 0.0)], strict=True))
         return [self._reading(int(messages), published, delivered)]
@@ -167,7 +167,7 @@ def _goal(given: Parameters) -> tuple[str, Goal]:
     if not given.text("mode") and not given.text("value"):
         return LENGTH, given.goal("queueLength", "activationValue", DEFAULT_LENGTH)
     if given.text("queueLength"):
-        raise given.wrong("queueLength", "is deprecated, and cannot stand beside mode and value")
+        raise given.wrong("queueLength", "is deprecated and cannot be combined with mode and value")
     given.require("mode")
     return given.choice("mode", *MODES), given.goal("value", "activationValue")
 

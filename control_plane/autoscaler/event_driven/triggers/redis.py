@@ -72,7 +72,7 @@ async def length(trigger: RedisTrigger, host: str, port: int) -> int:
     finally:
         await client.aclose()
     if not isinstance(found, int) or found < 0:
-        raise ValueError(f"the length {found!r} makes no sense")
+        raise ValueError(f"invalid length {found!r}")
     return found
 
 

@@ -58,7 +58,7 @@ def parse(given: Parameters) -> ResourceTrigger:
     try:
         milli = quantity.milli(text)
     except quantity.QuantityError as error:
-        raise given.wrong("value", f"is no quantity: {error}") from None
+        raise given.wrong("value", f"is not a valid quantity: {error}") from None
     if milli <= 0:
         raise given.wrong("value", "must be more than 0")
     return ResourceTrigger(resource, container, None, milli)

@@ -72,7 +72,7 @@ class Goal:
         Raises TriggerFailure if the value is NaN or out of range.
         """
         if not abs(value) <= MAX_VALUE:
-            raise TriggerFailure(f"nothing can be scaled by the value {value}")
+            raise TriggerFailure(f"the metric value {value} is not a number or out of range")
         return Reading(value, self, value > self.activation if active is None else active)
 
 
@@ -129,7 +129,7 @@ async def talking_to(server: str) -> AsyncIterator[None]:
     except TriggerFailure:
         raise
     except TimeoutError:
-        raise TriggerFailure(f"{server}: no answer within {TIMEOUT_S:g} s") from None
+        raise TriggerFailure(f"{server}: no response within {TIMEOUT_S:g} s") from None
     except Exception as error:
         raise TriggerFailure(f"{server}: {reason(error)[:MAX_PROBLEM_CHARS]}") from None
 

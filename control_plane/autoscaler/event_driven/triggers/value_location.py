@@ -49,7 +49,7 @@ def _steps(location: str) -> list[Step]:
         found = _STEP.match(location, at)
         if found is None:
             raise LocationError(
-                f'is not supported from {location[at:]!r} on, only keys, indexes, a last # and #(key=="text")'
+                f'has unsupported syntax at {location[at:]!r}: use only keys, indexes, a final # and #(key=="text")'
             )
         if found["key"]:
             steps.append(_child(re.sub(r"\\(.)", r"\1", found["key"])))
@@ -96,7 +96,7 @@ def _follow(steps: Sequence[Step], value: Any) -> Any:
 
 def _number(location: str, value: Any) -> float:
     if value is None:
-        raise TriggerFailure(f"the answer has nothing at valueLocation {location!r}")
+        raise TriggerFailure(f"the response has no value at valueLocation {location!r}")
     text = str(value).strip() if isinstance(value, str | int | float) else ""
     try:
         number = decimal_of(text)
@@ -115,7 +115,7 @@ def _by_path(language: str, load: Callable[[bytes], Any]) -> Callable[[str], Fin
             try:
                 document = load(body)
             except (ValueError, LookupError, RecursionError, ElementTree.ParseError):
-                raise TriggerFailure(f"the answer is no {language}: is `format` right?") from None
+                raise TriggerFailure(f"the response is not valid {language}: check `format`") from None
             return _number(location, _follow(steps, document))
 
         return find
@@ -125,7 +125,7 @@ def _by_path(language: str, load: Callable[[bytes], Any]) -> Callable[[str], Fin
 
 def _load_yaml(body: bytes) -> Any:
     if len(body) > MAX_YAML_BYTES:
-        raise TriggerFailure(f"the answer is larger than {MAX_YAML_BYTES >> 10} KiB, the most for YAML")
+        raise TriggerFailure(f"the response is larger than {MAX_YAML_BYTES >> 10} KiB, the limit for YAML")
     return yaml_io.load(body, as_written=True)
 
 
@@ -165,7 +165,7 @@ def _by_selector(location: str) -> Finder:
                     if sample.name == name and labels.items() <= sample.labels.items():
                         return float(sample.value)
         except (ValueError, IndexError):
-            raise TriggerFailure("the answer is not in Prometheus' text format: is `format` right?") from None
+            raise TriggerFailure("the response is not in the Prometheus text format: check `format`") from None
         return _number(location, None)
 
     return find

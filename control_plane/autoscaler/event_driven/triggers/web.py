@@ -51,7 +51,7 @@ class WebServer:
         if answer.status != 200:
             raise TriggerFailure(f"{shown}: api returned {answer.status}")
         if len(answer.body) >= MAX_BODY_BYTES:
-            raise TriggerFailure(f"{shown}: the answer is larger than {MAX_BODY_BYTES >> 20} MiB")
+            raise TriggerFailure(f"{shown}: the response is larger than {MAX_BODY_BYTES >> 20} MiB")
         return answer.body
 
 
@@ -63,7 +63,7 @@ def url_of(given: Parameters, name: str, schemes: Sequence[str] = ("http", "http
     try:
         return urlsplit(text)
     except ValueError:
-        raise given.wrong(name, "is no URL") from None
+        raise given.wrong(name, "is not a valid URL") from None
 
 
 def address_of(given: Parameters, name: str, url: SplitResult, default_port: int) -> tuple[str, int]:

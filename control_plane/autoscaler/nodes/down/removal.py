@@ -92,7 +92,7 @@ class Removal:
     async def give_up(self, message: str) -> None:
         item, kind = self.item, "delete empty" if self.item.move.empty else "drain and delete"
         self._recorder.event(item.node, "Warning", "ScaleDownFailed", f"failed to {kind} node: {message}")
-        log.warning("a node was not removed", node=item.name, error=message)
+        log.warning("cannot remove node", node=item.name, error=message)
         await self._untaint()
 
     def _say_begin(self) -> None:
@@ -126,7 +126,7 @@ class Removal:
         try:
             await set_taint(self._nodes, self.item.name, TO_BE_DELETED, None, "")
         except ApiError as error:
-            log.warning("a taint was not taken off", node=self.item.name, error=error.message)
+            log.warning("cannot remove taint", node=self.item.name, error=error.message)
 
     def _check_again(self) -> None:
         """Raise RemovalError if a pod now blocks the drain, or arrived between the decision and the taint."""
@@ -135,10 +135,10 @@ class Removal:
         found = drain.move(self._pods_on(self.item.name), self._budgets(), self._settings, now_s)
         if found.blocking is not None:
             reason, pod = found.blocking.reason.value, meta.key(found.blocking.pod)
-            raise RemovalError(f"pod {pod} must stay: {reason}")
+            raise RemovalError(f"pod {pod} blocks the drain: {reason}")
         for come in (*found.pods, *found.finishing):
             if meta.uid(come) not in uids and not meta.is_deleting(come):
-                raise RemovalError(f"pod {meta.key(come)} has come to it")
+                raise RemovalError(f"pod {meta.key(come)} was scheduled on the node in the meantime")
 
     async def _drain(self) -> None:
         """Evict the pods and wait for them. Raises RemovalError if one is not evicted or does not exit in time."""

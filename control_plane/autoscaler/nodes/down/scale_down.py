@@ -105,9 +105,9 @@ def judge(
         if item.move.blocking is not None:
             verdict.unremovable[item.name] = f"{item.move.blocking.reason.value}: {meta.key(item.move.blocking.pod)}"
         elif item.name in taking:
-            verdict.unremovable[item.name] = "it is to take pods of others"
+            verdict.unremovable[item.name] = "it is the destination for pods from other nodes"
         elif not item.move.empty and 0 < settings.scale_down_non_empty_candidates_count <= tried:
-            verdict.unremovable[item.name] = "not looked at yet"
+            verdict.unremovable[item.name] = "not checked yet"
         else:
             tried += not item.move.empty
             # Check again, because the nodes before this one have used up some of the PDB allowance.
@@ -206,7 +206,7 @@ class Waiting:
             state, nodes = states[batch[0].group], [item.node for item in batch]
             drained = sum(not item.move.empty for item in batch)
             if state.group.options.zero_or_max_node_scaling and len(batch) < len(state.registered_nodes):
-                reason = "its group goes only as a whole"
+                reason = "its group can only be removed as a whole"
             elif room[state.group.name] < len(batch):
                 reason = "its group is at its minimum size"
             else:

@@ -70,7 +70,7 @@ class Shrinking:
                 try:
                     await set_taint(self._owner.writer(NODES), meta.name(node), TO_BE_DELETED, None, "")
                 except ApiError as error:
-                    log.warning("a taint was not taken off", node=meta.name(node), error=error.message)
+                    log.warning("cannot remove taint", node=meta.name(node), error=error.message)
 
     async def close(self) -> None:
         for task in self._removals.values():
@@ -158,4 +158,4 @@ class Shrinking:
                 try:
                     await set_taint(self._owner.writer(NODES), name, DELETION_CANDIDATE, value, "PreferNoSchedule")
                 except ApiError as error:
-                    log.warning("a candidate was not marked", node=name, error=error.message)
+                    log.warning("cannot update the deletion candidate taint", node=name, error=error.message)

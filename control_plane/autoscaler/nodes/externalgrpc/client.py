@@ -34,16 +34,16 @@ def open_provider(config: Config, host: Host) -> ExternalGrpcProvider:
     """Create the externalgrpc provider. Raises ValueError if the flags or the cloud config are invalid."""
     if config.nodes or config.node_group_auto_discovery:
         raise ValueError(
-            "--nodes and --node-group-auto-discovery are not for externalgrpc: its server names the groups"
+            "--nodes and --node-group-auto-discovery cannot be used with externalgrpc: its server defines the groups"
         )
     found = cloud_config.load(config.cloud_config)
     try:
         channel = Http2Network().dial(found.address, found.tls)
     except (ssl.SSLError, ValueError) as error:
-        problem = f"cacert, cert and key must be PEM files, and the key that of the certificate: {error}"
+        problem = f"cacert, cert and key must be PEM files, and the key must match the certificate: {error}"
         raise ValueError(f"--cloud-config {config.cloud_config}: {problem}") from None
     if found.tls is None and not found.address.startswith("unix:"):
-        log.warning("the node provider is asked without TLS", address=found.address)
+        log.warning("connecting to the node provider without TLS", address=found.address)
     return ExternalGrpcProvider(channel, host.clock, GroupOptions.of_flags(config), found.timeout_s)
 
 
@@ -141,7 +141,7 @@ class ExternalGrpcProvider:
                 await self._channel.unary(messages.SERVICE + method, body, timeout_s=self._timeout_s)
             )
         except DecodeError as error:
-            raise ProviderError(f"{method}: the answer cannot be read: {error}") from None
+            raise ProviderError(f"{method}: cannot decode the response: {error}") from None
         except RpcError as error:
             busy = error.code in (Code.ABORTED, Code.UNAVAILABLE)
             raise ProviderError(f"{method}: {error.message or error.code.name}", error.code.name, busy=busy) from None

@@ -46,7 +46,7 @@ def _values(path: str) -> dict[str, str]:
         raise ValueError("it must be a mapping with `address: HOST:PORT`")
     for key in loaded:
         if str(key).lower() not in _KEYS:
-            raise ValueError(f"there is no key {key!r}; there are: {', '.join(_KEYS)}")
+            raise ValueError(f"unknown key {key!r}; supported keys: {', '.join(_KEYS)}")
     return {key.lower(): str(value).strip() for key, value in loaded.items() if value not in (None, "")}
 
 

@@ -42,7 +42,7 @@ async def serve(provider: NodeProvider, network: Network, address: str, tls: Tls
     """Serve until cancelled, and then close the provider. Raises OSError if the address cannot be bound."""
     try:
         server = await network.serve(address, methods(provider), tls)
-        log.info("node groups are served by externalgrpc", address=server.address)
+        log.info("serving node groups over externalgrpc", address=server.address)
         try:
             await asyncio.Event().wait()
         finally:
@@ -83,7 +83,7 @@ def _answering(request: type[Message], handler: Callable[[Any], Awaitable[Messag
         try:
             return (await handler(request.FromString(body))).SerializeToString()
         except DecodeError:
-            raise RpcError(Code.INVALID_ARGUMENT, "not a request") from None
+            raise RpcError(Code.INVALID_ARGUMENT, "cannot decode the request") from None
         except ProviderError as error:
             raise RpcError(Code.UNAVAILABLE if error.busy else Code.FAILED_PRECONDITION, error.message) from None
 
@@ -104,7 +104,7 @@ class _Look:
         if name not in self.offer.groups:
             raise RpcError(Code.NOT_FOUND, f"there is no node group {name!r}")
         if name in self.offer.problems:
-            raise RpcError(Code.FAILED_PRECONDITION, f"node group {name} is left alone: {self.offer.problems[name]}")
+            raise RpcError(Code.FAILED_PRECONDITION, f"cannot scale node group {name}: {self.offer.problems[name]}")
         return self.offer.groups[name]
 
 
@@ -239,7 +239,7 @@ class _Service:
                 found = look.member(node)
                 if found is None or found[0].name != group.name:
                     raise RpcError(
-                        Code.NOT_FOUND, f"{node.name or node.provider_id} is no node of group {group.name}"
+                        Code.NOT_FOUND, f"{node.name or node.provider_id} is not a node of group {group.name}"
                     )
                 # A retried request, for example after a lost response, must not lower the target size twice.
                 if found[1].state is not InstanceState.DELETING:

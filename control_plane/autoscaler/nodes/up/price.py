@@ -74,5 +74,5 @@ class Price:
 
 def _checked(price: float) -> float:
     if not 0 <= price < math.inf:
-        raise ProviderError(f"{price} is no price")
+        raise ProviderError(f"{price} is not a valid price")
     return price

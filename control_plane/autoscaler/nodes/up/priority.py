@@ -31,14 +31,14 @@ def parse(text: str) -> list[tuple[int, Pattern]]:
     rules = []
     for key, patterns in loaded.items():
         if not key.removeprefix("-").isdecimal():
-            raise ValueError(f"priority {key!r} is no whole number")
+            raise ValueError(f"priority {key!r} is not an integer")
         if patterns and not (isinstance(patterns, list) and all(isinstance(item, str) for item in patterns)):
             raise ValueError(f"priority {key} must have a list of regular expressions")
         for pattern in patterns or ():
             try:
                 rules.append((int(key), compile_pattern(pattern)))
             except PatternError:
-                raise ValueError(f"{pattern!r} of priority {key} is no regular expression") from None
+                raise ValueError(f"{pattern!r} of priority {key} is not a valid regular expression") from None
     return rules
 
 

@@ -32,7 +32,7 @@ def test_boolean_flags_are_normalized_for_addons() -> None:
 @pytest.mark.parametrize(
     ("flag", "said"),
     [
-        ("--expander=grpc", "expander 'grpc' is not supported; there are: random, most-pods"),
+        ("--expander=grpc", "expander 'grpc' is not supported; supported expanders: random, most-pods"),
         ("--expander=", "expander '' is not supported"),
         ("--expander=price,price", "expander price is named twice"),
         ("--estimator=basic", "estimator 'basic' is not supported"),
@@ -55,7 +55,7 @@ def test_invalid_flags_are_rejected_before_the_cluster_starts(flag: str, said: s
     [
         ({"balancing_label": ("a",), "balancing_ignore_label": ("b",)}, "cannot be given together"),
         ({"max_free_difference_ratio": 5}, "--max-free-difference-ratio must be between 0 and 1"),
-        ({"serve_externalgrpc": True}, "--serve-externalgrpc needs groups"),
+        ({"serve_externalgrpc": True}, "--serve-externalgrpc needs node groups"),
     ],
 )
 def test_conflicting_flags_are_rejected(values: dict, said: str) -> None:

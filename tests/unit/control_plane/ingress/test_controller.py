@@ -212,7 +212,7 @@ async def test_rejected_event_is_emitted_once(cluster: Cluster, edge: Edge) -> N
 @scene(run)
 async def test_unavailable_protection_emits_one_warning_per_change(cluster: Cluster, edge: Edge) -> None:
     await cluster.create(INGRESSES, of_class("nginx"))
-    said, names = "answers 503, as it asks for what cannot be had: ", []
+    said, names = "returns 503 because these annotations cannot be applied: ", []
     for name in ("auth-snippet", "configuration-snippet"):
         annotations = {PREFIX + name: "any"}
         await cluster.patch(INGRESSES, "default/web", {"metadata": {"annotations": annotations}})
@@ -233,7 +233,7 @@ async def test_ingress_rejected_by_nginx_gets_an_event_and_others_are_unaffected
     await cluster.create(INGRESSES, of_class("nginx"))
     assert await edge.state() == (True, US)
     assert await edge.state("bad") == (False, [])
-    said = "nginx refuses this Ingress, it is not served: no refused.test, please"
+    said = "nginx rejected this Ingress, it is not served: no refused.test, please"
     assert said in await cluster.events("Rejected")
     rules = [{"host": "bad.test", "http": {"paths": [path("/")]}}]
     await cluster.patch(INGRESSES, "default/bad", {"spec": {"rules": rules}})

@@ -199,5 +199,5 @@ def test_ingress_rejected_by_nginx_does_not_block_others(edge: Edge, servers: di
         pass
     assert [edge.ask(host).who for host in ("x.test", "y.test", "z.test")] == ["web", "other", 404]
     said = 'invalid port in upstream "10.0.0.1:99999"'
-    wanted = f"nginx refuses this Ingress, its rules of before are still served: {said}"
+    wanted = f"nginx rejected this Ingress, its previous rules are still served: {said}"
     assert edge.refusals.complaints() == {"d/other": (wanted,)}

@@ -94,8 +94,8 @@ def test_rejected_ingress_keeps_its_last_good_version_until_it_changes() -> None
     world.serve(of("x"), of("y"))
     assert world.serve(of("x", "bad"), of("y")) == {"x", "y"}
     assert world.serve(of("new", "worse"), of("x", "bad"), of("y", "z")) == {"x", "z"}
-    said = "nginx refuses this Ingress, its rules of before are still served: rule 0"
-    new = "nginx refuses this Ingress, it is not served: rule 1"
+    said = "nginx rejected this Ingress, its previous rules are still served: rule 0"
+    new = "nginx rejected this Ingress, it is not served: rule 1"
     assert world.refusals.complaints() == {"d/x": (said,), "d/new": (new,)}
 
     world.nginx.asked.clear()
@@ -120,7 +120,7 @@ def test_served_ingress_that_nginx_no_longer_accepts_is_dropped() -> None:
 
 def test_nginx_rejecting_every_config_is_not_blamed_on_an_ingress() -> None:
     world = World(lambda _: True)
-    with pytest.raises(NginxError, match="refuses any configuration: rule 0"):
+    with pytest.raises(NginxError, match="rejects even the base configuration: rule 0"):
         world.serve(of("x"), of("y"))
     assert world.refused == set()
     world.nginx.refuses = []

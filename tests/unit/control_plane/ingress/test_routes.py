@@ -85,7 +85,9 @@ def test_tls_redirects_http_and_a_bad_secret_uses_the_fake_certificate() -> None
     assert "ssl_certificate /tls/s.pem;" in whole
     found = build(ingress("a", ("x", [path("/")]), tls=tls), certificates={"": "/tls/own.pem"})
     assert "return 308" in block(text(found), "x", "/") and "ssl_certificate /tls/own.pem;" in text(found)
-    assert found.complaints["d/a"] == ("TLS secret 's' is missing or cannot be used, so a self-made one serves",)
+    assert found.complaints["d/a"] == (
+        "TLS secret 's' is missing or cannot be used, so a self-signed certificate is served",
+    )
     plain = {SSL_REDIRECT: "false"}
     both = text(build(ingress("a", ("x", [path("/")]), tls=tls, annotations=plain), certificates={"s": "/s.pem"}))
     assert "proxy_pass" in block(both, "x", "/")

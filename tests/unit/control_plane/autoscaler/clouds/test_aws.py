@@ -66,12 +66,12 @@ def test_unscalable_group_is_reported_and_does_not_block_others(amazon: Aws, tmp
     offer = scaler.look()
     assert "good" in offer.groups and offer.problems == {
         "heavy": "weighted capacity is not supported: its size must count instances",
-        "typo": "its taint dedicated is 'true', and not VALUE:EFFECT with one of NoSchedule, PreferNoSchedule, "
+        "typo": "its taint dedicated is 'true', expected VALUE:EFFECT with one of NoSchedule, PreferNoSchedule, "
         "NoExecute",
-        "held": "its process Launch is suspended",
-        "narrow": "--nodes allows it 0 to 9 machines, AWS 0 to 5",
+        "held": "its Launch process is suspended",
+        "narrow": "the --nodes limits (0 to 9) are outside the AWS limits (0 to 5)",
     }
-    with pytest.raises(ProviderError, match="heavy is left alone"):
+    with pytest.raises(ProviderError, match="cannot scale node group heavy"):
         scaler.increase("heavy", 1)
 
 
@@ -162,6 +162,6 @@ def test_only_a_terminated_instance_is_gone(amazon: Aws, scaler: Scaler, state: 
 def test_missing_credentials_are_retried(amazon: Aws, scaler: Scaler, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as without:
         without.delenv("AWS_ACCESS_KEY_ID")
-        with pytest.raises(ProviderError, match="no credentials for AWS: give this machine a role"):
+        with pytest.raises(ProviderError, match="no AWS credentials found: attach an IAM role to this machine"):
             scaler.look()
     assert scaler.look().groups == {}

@@ -51,9 +51,10 @@ def test_unscalable_scale_set_is_reported(microsoft: Azure, scaler: Scaler) -> N
     microsoft.add("odd", kind="Standard_Z1")
     assert scaler.look().problems == {
         "flexible": "the orchestration mode Flexible is not supported: it must be Uniform",
-        "eager": "it overprovisions, so machines would join only to be deleted: set overprovision to false",
+        "eager": "overprovisioning is enabled, so extra VMs would join the cluster and then be "
+        "deleted: set overprovision to false",
         "bare": "its tag min must be a number of machines, not ''",
-        "odd": "its size Standard_Z1 is not offered in westeurope",
+        "odd": "its VM size Standard_Z1 is not available in westeurope",
     }
 
 

@@ -59,9 +59,9 @@ def test_unscalable_group_is_reported(google: Gce, scaler: Scaler) -> None:
     problems = scaler.look().problems
     assert "instanceTemplates/pool-bare' was not found" in problems.pop(f"{ZONE}/pool-bare")
     assert problems == {
-        "europe-west1/pool-wide": "regional groups are not supported: make one for each zone",
-        f"{ZONE}/pool-taken": "Compute Engine's own autoscaler scales it: delete that",
-        f"{ZONE}/pool-typo": "its template's kube-env has 'team' where KEY=VALUE is wanted",
+        "europe-west1/pool-wide": "regional groups are not supported: create one group per zone",
+        f"{ZONE}/pool-taken": "it is managed by a Compute Engine autoscaler: delete that autoscaler",
+        f"{ZONE}/pool-typo": "its template's kube-env has 'team', expected KEY=VALUE",
     }
 
 

@@ -47,7 +47,7 @@ def test_groups_are_found_on_every_page(cloud: Any, scaler: Scaler) -> None:
 def test_named_groups_take_their_size_limits_from_the_nodes_flag(cloud: Any, scaler: Scaler, tmp_path: Path) -> None:
     named = Scaler(cloud, tmp_path, nodes=(f"1:2:{scaler.prefix}pool", f"0:2:{scaler.prefix}absent"))
     assert (named.group("pool").min_size, named.group("pool").max_size, named.problem("pool")) == (1, 2, "")
-    assert named.problem("absent").startswith("there is no such group in ")
+    assert named.problem("absent").startswith("the group does not exist in ")
     with pytest.raises(ProviderError, match="size increase too large - desired:3 max:2"):
         named.increase("pool", 2)
     with pytest.raises(ProviderError, match=r"min size of .*pool reached"):
@@ -66,7 +66,7 @@ def test_foreign_or_unnamed_instances_are_never_deleted(cloud: Any, scaler: Scal
     cloud.add("pool-b", 1)
     with pytest.raises(ProviderError, match="not in node group"):
         scaler.delete("pool", scaler.instances("pool-b")[0].name)
-    with pytest.raises(ProviderError, match="its machines have come"):
+    with pytest.raises(ProviderError, match="the instances already exist"):
         scaler.decrease("pool", 1)
     assert len(cloud.machines()) == 2
 

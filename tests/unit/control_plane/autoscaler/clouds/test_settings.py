@@ -35,10 +35,10 @@ def test_cloud_config_values_are_read_as_literal_strings(tmp_path: Path, encodin
     ("cloud", "content", "told"),
     [
         ("aws", "", "needs a --cloud-config with a line such as `region: eu-west-1`"),
-        ("aws", "Region: x", "Region is not supported; there are: region, endpoint, environment"),
-        ("aws", "region: [a]", "region must be text"),
+        ("aws", "Region: x", "Region is not supported; supported keys: region, endpoint, environment"),
+        ("aws", "region: [a]", "region must be a string"),
         ("aws", "region: x\nendpoint: localhost:5000", "endpoint: only http:// and https:// URLs"),
-        ("aws", "region: x\nenvironment: [A=b]", "environment has a line NAME: VALUE for each variable"),
+        ("aws", "region: x\nenvironment: [A=b]", "environment must map variable names to string values"),
         ("aws", 'region: x\nenvironment: {A: "s3cret', "line 2 is neither YAML nor JSON$"),
         ("gce", "[global]\nproject-id = shop", "line 2 is neither YAML nor JSON"),
         ("gce", "endpoint:", "needs a --cloud-config with a line `project: ID`"),
@@ -53,12 +53,12 @@ def test_invalid_cloud_config_is_rejected(tmp_path: Path, cloud: str, content: s
 @pytest.mark.parametrize(
     ("cloud", "spec", "told"),
     [
-        ("aws", "asg:tag=", "something like asg:tag=KEY,KEY=VALUE"),
-        ("aws", "label:a=b", "something like asg:tag="),
-        ("gce", "mig:namePrefix=a", "something like mig:namePrefix=workers,min=0,max=10"),
-        ("gce", "mig:namePrefix=a,max=3,zone=b", "something like mig:"),
+        ("aws", "asg:tag=", "expected a value like asg:tag=KEY,KEY=VALUE"),
+        ("aws", "label:a=b", "expected a value like asg:tag="),
+        ("gce", "mig:namePrefix=a", "expected a value like mig:namePrefix=workers,min=0,max=10"),
+        ("gce", "mig:namePrefix=a,max=3,zone=b", "expected a value like mig:"),
         ("gce", "mig:namePrefix=a,max=many", "max must be a number of machines, not 'many'"),
-        ("gce", "mig:namePrefix=(,max=3", "namePrefix is no regular expression"),
+        ("gce", "mig:namePrefix=(,max=3", "namePrefix is not a valid regular expression"),
         ("azure", "label:min=0,max=3", "needs tags with values"),
         ("azure", "label:a=b,min=-1", "min must be a number of machines"),
     ],
@@ -71,7 +71,7 @@ def test_invalid_auto_discovery_spec_is_rejected(tmp_path: Path, cloud: str, spe
 def test_valid_nodes_or_auto_discovery_flag_is_required(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="needs --nodes or --node-group-auto-discovery"):
         open_provider(config(tmp_path, "aws", b"region: x", nodes=()), real_host())
-    with pytest.raises(ValueError, match="ZONE/NAME or the URL of a zonal group of shop-1"):
+    with pytest.raises(ValueError, match="ZONE/NAME or the URL of a zonal group in project shop-1"):
         open_provider(config(tmp_path, "gce", GOOD["gce"].encode(), nodes=("0:1:pool",)), real_host())
 
 

@@ -37,14 +37,18 @@ def test_every_option_is_read() -> None:
 @pytest.mark.parametrize(
     ("key", "value", "told"),
     [
-        ("labels/team", "ml", "names no label, taint, resources, autoscaling-options"),
-        ("label/", "ml", "names no label"),
-        ("resources/memory", "8 GB", "its resource memory is '8 GB', and not a quantity"),
-        ("autoscaling-options/scaledownunneededtime", "10", "is '10', and not a duration such as 10m"),
-        ("autoscaling-options/scaledownutilizationthreshold", "50", "not a number between 0 and 1"),
-        ("autoscaling-options/scaledownutilizationthreshold", "nan", "not a number between 0 and 1"),
-        ("autoscaling-options/ignoredaemonsetsutilization", "yes", "not true or false"),
-        ("autoscaling-options/other", "1", "its option other is not supported; there are: scaledown"),
+        (
+            "labels/team",
+            "ml",
+            "must have one of these types, followed by a name: label, taint, resources, autoscaling-options",
+        ),
+        ("label/", "ml", "must have one of these types, followed by a name: label"),
+        ("resources/memory", "8 GB", "its resource memory is '8 GB', expected a quantity"),
+        ("autoscaling-options/scaledownunneededtime", "10", "is '10', expected a duration such as 10m"),
+        ("autoscaling-options/scaledownutilizationthreshold", "50", "expected a number between 0 and 1"),
+        ("autoscaling-options/scaledownutilizationthreshold", "nan", "expected a number between 0 and 1"),
+        ("autoscaling-options/ignoredaemonsetsutilization", "yes", "expected true or false"),
+        ("autoscaling-options/other", "1", "its option other is not supported; supported options: scaledown"),
     ],
 )
 def test_invalid_template_hint_is_rejected(key: str, value: str, told: str) -> None:

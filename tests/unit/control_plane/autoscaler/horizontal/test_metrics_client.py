@@ -17,7 +17,7 @@ from argosy.objects.types import JsonObject
 
 NOW_S = 1_800_000_000.0
 FRESH, OLD = rfc3339(NOW_S - 10), rfc3339(NOW_S - 400)
-STALE = f"are stale: the newest is of {OLD}"
+STALE = f"are stale: the newest is from {OLD}"
 
 
 class Answers:
@@ -77,7 +77,7 @@ def test_container_metric_counts_only_that_container() -> None:
 @pytest.mark.parametrize("bad", ["-50m", "NaN", "", "many"])
 def test_invalid_container_value_fails_the_pod_sum(bad: str) -> None:
     source, _ = metrics(measured("a", app="100m", proxy=bad))
-    with pytest.raises(CalculationError, match="makes no sense"):
+    with pytest.raises(CalculationError, match="invalid metric value"):
         cpu_of(source)
     assert cpu_of(source, "app")["a"].milli == 100
 
@@ -119,7 +119,7 @@ def test_invalid_metric_value_raises_with_the_reason(bad: str) -> None:
         source.of_object("default", "services", "web", "rate", ""),
         source.external("default", "rate", ""),
     ):
-        with pytest.raises(CalculationError, match="makes no sense"):
+        with pytest.raises(CalculationError, match="invalid metric value"):
             asyncio.run(cast(Any, asked))
 
 

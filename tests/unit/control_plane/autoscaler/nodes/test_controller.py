@@ -148,7 +148,7 @@ async def test_another_group_is_taken_while_one_fails(cluster: NodesWorld) -> No
     cluster.provider.faults.cannot_make = None
     await cluster.settle(60)
     assert cluster.nodes() == ["large-2"]
-    said = "Failed adding 1 nodes to group tight due to QuotaExceeded: there is nothing left"
+    said = "Failed adding 1 nodes to group tight due to QuotaExceeded: no capacity is available"
     assert said in cluster.events("FailedToScaleUpGroup")
     document = yaml.safe_load(cluster.status())
     tight = next(item for item in document["nodeGroups"] if item["name"] == "tight")
@@ -175,10 +175,10 @@ async def test_unreachable_provider_suspends_scaling_until_it_returns(cluster: N
     cluster.provider.faults.away = True
     await cluster.settle(2000)
     assert cluster.nodes() == ["small-1"]
-    assert "the node provider cannot be asked: nobody listens" in cluster.status()
+    assert "the node provider is unavailable: the provider is unreachable" in cluster.status()
     told = yaml.safe_load(cluster.status())
     assert told["autoscalerStatus"] == "Running" and [item["name"] for item in told["nodeGroups"]] == ["small"]
-    assert "the node provider cannot be asked: nobody listens" in cluster.events("NodeGroupsHeld")
+    assert "the node provider is unavailable: the provider is unreachable" in cluster.events("NodeGroupsHeld")
     cluster.provider.faults.away = False
     await cluster.settle(700)
     assert cluster.nodes() == []
@@ -197,7 +197,7 @@ async def test_group_with_an_implausible_target_size_is_not_scaled(cluster: Node
         cluster.api.remove("pods", f"default/{name}")
     await cluster.settle(2000)
     assert cluster.provider.calls == before
-    assert "node group small is left alone: its target size" in cluster.events("NodeGroupsHeld")[0]
+    assert "cannot scale node group small: its target size" in cluster.events("NodeGroupsHeld")[0]
     assert "pod didn't trigger scale-up: 1 not ready for scale-up" in cluster.events("NotTriggerScaleUp")
 
 
@@ -240,7 +240,7 @@ async def test_pod_scheduled_just_before_deletion_aborts_the_scale_down(cluster:
     assert cluster.nodes() == ["small-1"]
     assert TO_BE_DELETED not in cluster.taints("small-1")
     failed = cluster.events("ScaleDownFailed")
-    assert failed == ["failed to delete empty node: pod default/web-7 has come to it"]
+    assert failed == ["failed to delete empty node: pod default/web-7 was scheduled on the node in the meantime"]
 
 
 @scene(run)

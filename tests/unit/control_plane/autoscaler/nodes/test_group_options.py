@@ -41,7 +41,7 @@ async def test_zero_or_max_group_scales_up_and_down_as_a_whole(cluster: NodesWor
     cluster.pods(2)
     await cluster.settle(700)
     assert len(cluster.nodes()) == 3
-    assert "its group goes only as a whole" in cluster.status()
+    assert "its group can only be removed as a whole" in cluster.status()
     cluster.remove_pods()
     await cluster.settle(650)
     assert cluster.provider.calls == ["increase slice 3", "delete slice slice-1,slice-2,slice-3"]

@@ -13,9 +13,9 @@ from tests.unit.control_plane.autoscaler.nodes_world import node
         (0, 5, -1, "its target size is -1"),
         (-2, 5, 0, "its minimum size is -2"),
         (5, 2, 0, "its minimum size 5 is above its maximum size 2"),
-        (0, 5, float("nan"), "its target size is no whole number: nan"),
+        (0, 5, float("nan"), "its target size is not an integer: nan"),
         (0, 10**7, 0, "its maximum size is 10000000"),
-        (0, 5, True, "its target size is no whole number: True"),
+        (0, 5, True, "its target size is not an integer: True"),
     ],
 )
 def test_impossible_sizes(least: int, most: int, target: int, said: str) -> None:

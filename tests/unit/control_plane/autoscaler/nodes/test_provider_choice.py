@@ -31,10 +31,10 @@ def test_invalid_nodes_flag_is_rejected(text: str) -> None:
 
 
 def test_an_unknown_cloud_is_refused_by_name() -> None:
-    with pytest.raises(ValueError, match="--cloud-provider hetzner is not supported; there are: "):
+    with pytest.raises(ValueError, match="--cloud-provider hetzner is not supported; supported providers: "):
         open_provider(config("--cloud-provider=hetzner"), real_host())
 
 
 def test_cloud_provider_and_node_provider_are_mutually_exclusive() -> None:
-    with pytest.raises(ValueError, match="not from both"):
+    with pytest.raises(ValueError, match="cannot be used together"):
         config("--cloud-provider=aws", "--node-provider=unix:/run/groups.sock").validate()

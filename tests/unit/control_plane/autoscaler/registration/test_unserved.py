@@ -32,8 +32,8 @@ def condition(world: World, resource: str, type_: str) -> JsonObject | None:
 @pytest.mark.parametrize(
     ("resource", "item", "type_", "what_helps"),
     [
-        (*NEW[0], "Ready", "install KEDA, or `argosy addons add keda`"),
-        (*NEW[1], "Ready", "install KEDA, or `argosy addons add keda`"),
+        (*NEW[0], "Ready", "install KEDA, or run `argosy addons add keda`"),
+        (*NEW[1], "Ready", "install KEDA, or run `argosy addons add keda`"),
         (*NEW[2], "RecommendationProvided", "`argosy addons add vpa`"),
     ],
 )

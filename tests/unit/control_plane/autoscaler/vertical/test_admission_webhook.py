@@ -32,5 +32,5 @@ async def test_webhook_patches_pods_and_rejects_malformed_reviews() -> None:
     assert len(json.loads(base64.b64decode(answer["patch"]))) == 2
     elsewhere = {"request": {"uid": "u", "namespace": "other", "object": pod()}}
     assert (await webhook.review(elsewhere))["response"] == {"uid": "u", "allowed": True}
-    with pytest.raises(ValueError, match="no AdmissionReview"):
+    with pytest.raises(ValueError, match="expected an AdmissionReview"):
         await webhook.review({"request": None})

@@ -101,10 +101,10 @@ async def test_target_ref_version_is_ignored_for_known_kinds(world: World, *, ve
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        ({"cpu": "-5"}, "the cpu usage '-5' of container app makes no sense"),
-        ({"memory": "NaN"}, "the memory usage 'NaN' of container app makes no sense"),
+        ({"cpu": "-5"}, "the cpu usage '-5' of container app is invalid"),
+        ({"memory": "NaN"}, "the memory usage 'NaN' of container app is invalid"),
         ({"age_s": 400.0}, "which is too old"),
-        ({"age_s": -1e9}, "which is yet to come"),
+        ({"age_s": -1e9}, "which is in the future"),
     ],
 )
 @scene(run)

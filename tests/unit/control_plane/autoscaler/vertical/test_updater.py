@@ -71,7 +71,7 @@ async def test_no_pod_is_evicted_while_the_admission_webhook_is_down(world: Worl
     assert evictions(world) == 0
     held = conditions.get(found(world), "UpdatesHeld")
     assert held is not None and (held["status"], held["reason"]) == ("True", "AdmissionWebhookAway")
-    assert "the admission webhook is away, it keeps no Lease kube-system/vpa-admission" in held["message"]
+    assert "the admission webhook is down, it has no Lease kube-system/vpa-admission" in held["message"]
     assert world.events("AdmissionWebhookAway") == [held["message"]], "said once"
     assert conditions.is_true(found(world), "RecommendationProvided"), "the recommender's word stays"
     admitting(world)

@@ -62,13 +62,13 @@ def test_basic_auth_accepts_auth_file_and_auth_map_secrets(edge: Edge) -> None:
     [
         (asks(auth_type="basic"), "auth-secret (secret '' is missing or cannot be used)"),
         (asks(auth_type="basic", auth_secret="none"), "auth-secret (secret 'none' is missing"),
-        (asks(auth_type="basic", auth_secret="x/users"), "auth-secret (secret x/users is of another namespace)"),
-        (asks(auth_type="basic", auth_secret="users", auth_secret_type="x"), "'x' is none of auth-file, auth-map"),
-        (asks(auth_secret="users"), "auth-secret (there is no auth-type nor auth-url)"),
-        (asks(whitelist_source_range="10.0.0.0/8, me"), "'me' is no address or range of addresses"),
-        (asks(allowlist_source_range="10.0.0.0/99"), "'10.0.0.0/99' is no address"),
-        (asks(allowlist_source_range=""), "allowlist-source-range (it is empty)"),
-        (asks(denylist_source_range="fe80::1%eth0"), "is no address or range of addresses"),
+        (asks(auth_type="basic", auth_secret="x/users"), "auth-secret (secret x/users is in another namespace)"),
+        (asks(auth_type="basic", auth_secret="users", auth_secret_type="x"), "'x' is not one of auth-file, auth-map"),
+        (asks(auth_secret="users"), "auth-secret (requires auth-type or auth-url)"),
+        (asks(whitelist_source_range="10.0.0.0/8, me"), "'me' is not an IP address or CIDR"),
+        (asks(allowlist_source_range="10.0.0.0/99"), "'10.0.0.0/99' is not an IP address"),
+        (asks(allowlist_source_range=""), "allowlist-source-range (the value is empty)"),
+        (asks(denylist_source_range="fe80::1%eth0"), "is not an IP address or CIDR"),
     ],
 )
 def test_unusable_access_rule_fails_closed_with_503(edge: Edge, given: dict[str, str], why: str) -> None:

@@ -90,5 +90,5 @@ def test_client_auth_enables_tls_and_a_host_has_only_one_client_ca(edge: Edge, p
         ingress("c", ("y.test", [path("/")]), annotations=asks(auth_tls_secret="ca", auth_tls_match_cn="ann")),
     )
     assert [edge.ask("x.test", text).status for text in ("/", "/b")] == [308, 503]
-    assert found.complaints["d/b"][0] == "host 'x.test' asks for the client certificates of another Ingress"
-    assert edge.ask("y.test").status == 503 and "'ann' is no expression" in found.complaints["d/c"][0]
+    assert found.complaints["d/b"][0] == "host 'x.test' uses the client certificate settings of another Ingress"
+    assert edge.ask("y.test").status == 503 and "'ann' is not a regular expression" in found.complaints["d/c"][0]

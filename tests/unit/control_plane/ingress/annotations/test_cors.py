@@ -44,7 +44,10 @@ def test_cors_allows_only_the_listed_origins(edge: Edge) -> None:
         cors_max_age="600",
     )  # fmt: skip
     found = edge.serve(ingress("a", ("x.test", [path("/")]), annotations=more))
-    assert len(found.complaints["d/a"]) == 1 and "'nonsense!' is no origin" in found.complaints["d/a"][0]
+    assert (
+        len(found.complaints["d/a"]) == 1
+        and "'nonsense!' is ignored: expected an origin" in found.complaints["d/a"][0]
+    )
     for origin in ("https://a.test:4443", "https://c.b.test"):
         wanted = {
             "Access-Control-Allow-Origin": origin, "Access-Control-Allow-Methods": "GET",

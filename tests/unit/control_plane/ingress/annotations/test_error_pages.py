@@ -34,5 +34,8 @@ def test_custom_http_errors_are_served_by_the_default_backend(edge: Edge) -> Non
     assert edge.ask("x.test", **{"X-Answer": "500"}).said["service"] == "web"
     assert edge.ask("closed.test").status == 503, "no page for who has not said a password"
     assert edge.ask("alone.test", **{"X-Answer": "404"}).said["service"] == "web"
-    said = f"annotation {PREFIX}custom-http-errors: there is no default-backend, so the pods' own answers stay"
+    said = (
+        f"annotation {PREFIX}custom-http-errors: has no effect without default-backend; the "
+        "pods' own error responses are returned"
+    )
     assert found.complaints["d/d"] == (said,)

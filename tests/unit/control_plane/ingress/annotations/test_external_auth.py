@@ -134,14 +134,14 @@ def test_auth_url_loop_is_detected(edge: Edge) -> None:
 @pytest.mark.parametrize(
     ("given", "why"),
     [
-        (asks(auth_url="door.d.svc"), "'door.d.svc' is no URL of http or https"),
-        (asks(auth_url='http://x/";'), "is no URL"),
-        (asks(auth_url="http://x/$document_root"), "$document_root is not known"),
-        (asks(auth_url="http://x/", auth_method="LOOK"), "'LOOK' is none of GET"),
-        (asks(auth_url="http://x/", auth_signin="javascript:x"), "'javascript:x' is no URL"),
-        (asks(auth_url="http://x/", auth_response_headers="a b"), "'a b' is no list of headers"),
+        (asks(auth_url="door.d.svc"), "'door.d.svc' is not a valid http or https URL"),
+        (asks(auth_url='http://x/";'), "is not a valid URL"),
+        (asks(auth_url="http://x/$document_root"), "$document_root is not a known variable"),
+        (asks(auth_url="http://x/", auth_method="LOOK"), "'LOOK' is not one of GET"),
+        (asks(auth_url="http://x/", auth_signin="javascript:x"), "'javascript:x' is not a valid URL"),
+        (asks(auth_url="http://x/", auth_response_headers="a b"), "'a b' is not a valid list of headers"),
         (asks(auth_url="http://x/", auth_proxy_set_headers="d/map"), "auth-proxy-set-headers (not supported)"),
-        (asks(auth_signin="http://x/"), "there is no auth-type nor auth-url"),
+        (asks(auth_signin="http://x/"), "requires auth-type or auth-url"),
     ],
 )
 def test_unusable_auth_url_fails_closed_with_503(edge: Edge, given: dict[str, str], why: str) -> None:

@@ -100,7 +100,9 @@ def test_tls_without_a_secret_uses_the_fake_certificate(edge: Edge) -> None:
         answer = edge.ask(host, "/p")
         assert (answer.status, answer.headers["Location"]) == (308, f"https://{host}:{edge.https_port}/p")
     assert found.complaints["d/a"] == ()
-    assert found.complaints["d/b"] == ("TLS secret 'gone' is missing or cannot be used, so a self-made one serves",)
+    assert found.complaints["d/b"] == (
+        "TLS secret 'gone' is missing or cannot be used, so a self-signed certificate is served",
+    )
     assert edge.ask_tls("one.test", one).who == "web", "somebody's real one goes first"
     assert [edge.ask("acme.test", text).who for text in ("/.well-known/acme-challenge/x", "/x")] == ["rest", 308]
 

@@ -86,7 +86,8 @@ def docs() -> str:
 
 def test_unsupported_tuning_annotations_are_ignored_and_routing_ones_refused() -> None:
     assert protection.ignored({PREFIX + "limit-rps": "5", PREFIX + "load-balance": "ewma", PREFIX + "new": "x"}) == [
-        f"annotation {PREFIX}{name} is not supported and ignored" for name in ("limit-rps", "load-balance", "new")
+        f"annotation {PREFIX}{name} is not supported and will be ignored"
+        for name in ("limit-rps", "load-balance", "new")
     ]
     for name in ("canary", "ssl-passthrough"):
         assert set(protection.refused({PREFIX + name: "true"})) == {PREFIX + name}
@@ -99,6 +100,6 @@ def test_canary_ingress_never_replaces_the_main_ingress() -> None:
     assert "d_old_80" in text(found).split("server_name x;")[1].split("location / {")[1].split("}")[0]
     assert found.complaints["d/main"] == ()
     assert found.complaints["d/canary"] == (
-        f"answers 503, as it asks for what cannot be had: {PREFIX}canary (not supported)",
+        f"returns 503 because these annotations cannot be applied: {PREFIX}canary (not supported)",
         "path '/' of host 'x' is served by another Ingress or rule",
     )

@@ -94,9 +94,10 @@ def test_a_protected_path_answers_503_and_says_why(edge: Edge) -> None:
     }  # fmt: skip
     assert answers(edge, "x.test", *wanted) == wanted
     body = edge.ask("x.test", "/admin").body.decode()
-    assert "nobody is let in" in body and "users" not in body
+    assert "This route is blocked" in body and "users" not in body
     said = (
-        f"answers 503, as it asks for what cannot be had: {PREFIX}auth-type ('digest' is not supported, only basic)"
+        f"returns 503 because these annotations cannot be applied: {PREFIX}auth-type ('digest' "
+        "is not supported, only basic)"
     )
     assert found.complaints == {"d/closed": (said,), "d/open": (), "d/all": ()}
 
@@ -110,7 +111,10 @@ def test_other_ingresses_cannot_open_a_protected_path(edge: Edge) -> None:
     )
     assert answers(edge, "x.test", "/", "/x", "/more") == {"/": 503, "/x": 503, "/more": "web"}
     assert edge.ask("nobody.test").who == 503
-    said = "path '/' of host 'x.test' answers 503, as another Ingress asks for protection that cannot be had"
+    said = (
+        "path '/' of host 'x.test' returns 503 because another Ingress requests access control "
+        "that cannot be enforced"
+    )
     assert found.complaints["d/open"] == (said,)
 
 
@@ -139,9 +143,11 @@ def test_unusable_host_wide_protection_closes_the_whole_host(edge: Edge, name: s
     assert edge.ask_tls("x.test", one, "/a").who == 503
     assert edge.ask("y.test").who == "web"
     assert found.complaints == {
-        "d/open": ("host 'x.test' answers 503, as another Ingress asks for protection that cannot be had",),
+        "d/open": (
+            "host 'x.test' returns 503 because another Ingress requests access control that cannot be enforced",
+        ),
         "d/closed": (
-            f"answers 503 with all of its hosts, as it asks for what cannot be had: {PREFIX}{name} ({why})",
+            f"returns 503 on all of its hosts because these annotations cannot be applied: {PREFIX}{name} ({why})",
         ),
     }
 

@@ -154,15 +154,18 @@ def test_valid_proxy_annotations_produce_no_warnings(edge: Edge, given: dict[str
 @pytest.mark.parametrize(
     ("given", "why"),
     [
-        (asks(proxy_read_timeout="5m"), "'5m' is no number from 1 to"),
-        (asks(proxy_read_timeout="99999999999"), "is no number"),
-        (asks(proxy_buffer_size="8m; evil"), "is no size of a buffer"),
+        (asks(proxy_read_timeout="5m"), "'5m' is not a number from 1 to"),
+        (asks(proxy_read_timeout="99999999999"), "is not a number"),
+        (asks(proxy_buffer_size="8m; evil"), "is not a valid buffer size"),
         (asks(proxy_buffer_size="10"), "'10' is less than 1k"),
-        (asks(proxy_busy_buffers_size="64k"), "is not between one buffer and all but one"),
+        (
+            asks(proxy_busy_buffers_size="64k"),
+            "must be between the size of one buffer and that of all buffers but one",
+        ),
         (asks(proxy_max_temp_file_size="1k"), "is less than two buffers"),
-        (asks(proxy_next_upstream="never"), "'never' is none of error"),
-        (asks(proxy_cookie_path="~^/(.*) /x"), "is no `off` nor two words"),
-        (asks(proxy_buffering="yes"), "'yes' is none of on, off"),
+        (asks(proxy_next_upstream="never"), "'never' is not one of error"),
+        (asks(proxy_cookie_path="~^/(.*) /x"), "is not a valid value: use `off`"),
+        (asks(proxy_buffering="yes"), "'yes' is not one of on, off"),
     ],
 )
 def test_invalid_tuning_annotation_warns_and_uses_the_default(edge: Edge, given: dict[str, str], why: str) -> None:

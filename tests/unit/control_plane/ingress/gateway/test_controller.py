@@ -131,7 +131,7 @@ def test_route_rejected_by_nginx_is_skipped_until_changed_and_others_served() ->
         scene.start()
         assert (await scene.said("refused"))[0] == ("UnsupportedValue", 1)
         accepted = (await scene.settled("Gateway", "bad"))["status"]["conditions"][0]
-        assert (accepted["status"], accepted["message"]) == ("False", "nginx refuses it: no refused.test, please")
+        assert (accepted["status"], accepted["message"]) == ("False", "rejected by nginx: no refused.test, please")
         assert all("server_name fine.test;" in nginx.text for nginx in scene.nginx)
         await scene.patch("HTTPRoute", "refused", spec={"hostnames": ["mended.test"]})
         assert (await scene.said("refused"))[0] == ("Accepted", 2)

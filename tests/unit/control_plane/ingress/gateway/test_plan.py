@@ -261,11 +261,11 @@ def test_a_reference_grant_permits_only_the_kind_that_it_names(world: World) -> 
 @pytest.mark.parametrize(
     ("bad", "named"),
     [
-        (rule("web", path("/(?<x>a)", "RegularExpression")), "regular expressions"),
+        (rule("web", path("/(?<x>a)", "RegularExpression")), "not a supported regular expression"),
         (rule("web", {"headers": [{"name": "a_b", "value": "c"}]}), "'a_b'"),
-        (rule("web", {"headers": pairs(a="." * 4096)}), "longer than nginx takes"),
+        (rule("web", {"headers": pairs(a="." * 4096)}), "too long for nginx"),
         (rule(filters=[filtered("RequestHeaderModifier", set=pairs(a="b\r\nc: d"))]), "line break"),
-        (rule(filters=[filtered("RequestHeaderModifier", set=pairs(a="$" * 4096))]), "longer than nginx takes"),
+        (rule(filters=[filtered("RequestHeaderModifier", set=pairs(a="$" * 4096))]), "too long for nginx"),
         (rule(filters=[filtered("RequestHeaderModifier", remove=["a; b"])]), "'a; b'"),
         (rule(filters=[filtered("ResponseHeaderModifier", remove=["Server"])]), "'Server'"),
         (
@@ -294,7 +294,7 @@ def test_a_port_without_tls_serves_the_older_of_http_and_grpc(world: World) -> N
     plain = world.route("plain", kind="GRPCRoute", parentRefs=[{"name": "front", "port": 80}])
     both = world.route("both", kind="GRPCRoute")
     assert (world.faults(plain), world.faults(both)) == ({"Accepted": "False UnsupportedProtocol"}, {})
-    assert "not on listener http" in world.status(both)["parents"][0]["conditions"][0]["message"]
+    assert "not attached to listener http" in world.status(both)["parents"][0]["conditions"][0]["message"]
     assert attached(world, gateway) == [1, 2]
 
 

@@ -135,7 +135,7 @@ class World:
         return plan.build(self, self.machine)
 
     def status(self, obj: JsonObject) -> JsonObject:
-        """Empty: it is none of ours."""
+        """Empty: it is not one of ours."""
         return next((each.status for each in statuses.of_plan(self.plan(), self.machine) if each.obj is obj), {})
 
     def faults(self, obj: JsonObject, entry: int | None = None) -> dict[str, str]:

@@ -41,13 +41,13 @@ def test_formula_evaluates_like_expr_lang(text: str, value: float | None) -> Non
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("one +", "cannot be read"),
-        ("one.__class__", "cannot be read from '.__class__' on"),
+        ("one +", "syntax error at"),
+        ("one.__class__", "syntax error at '.__class__'"),
         ("tow", "unknown name tow; the triggers are: one, two"),
         ("open(1)", "the function open is not supported"),
-        ("one > 1", "a number is needed, not a condition"),
-        ("one ? 1 : 2", "a condition is needed, not a number"),
-        ("lost + 1", "a number is needed, not nil"),
+        ("one > 1", "expected a number, got a boolean"),
+        ("one ? 1 : 2", "expected a boolean, got a number"),
+        ("lost + 1", "expected a number, got nil"),
         ("#", "unknown name #"),
         ("[1][1]", "index out of range"),
         ("abs(1, 2)", "too many arguments"),

@@ -406,7 +406,7 @@ async def test_hanging_triggers_do_not_block_other_scaledobjects(world: World) -
     assert replicas(world) == 10
     await world.settle(5)
     assert said(world, "Ready", "a-49")[:2] == ("False", "TriggerError")
-    assert "no answer within 3 s" in said(world, "Ready", "a-49")[2]
+    assert "no response within 3 s" in said(world, "Ready", "a-49")[2]
 
 
 @scene(run)

@@ -66,8 +66,8 @@ async def test_static_fallback_replaces_the_whole_formula(world: World) -> None:
 @pytest.mark.parametrize(
     ("item", "problem"),
     [
-        (with_formula("a / b"), "formula: nothing can be scaled by the value nan"),
-        (with_formula("nil"), "formula gives nil, and there is no spec.fallback"),
+        (with_formula("a / b"), "formula: the metric value nan is not a number or out of range"),
+        (with_formula("nil"), "formula evaluates to nil and spec.fallback is not set"),
         (with_formula("c"), "formula: unknown name c; the triggers are: a, b"),
         (with_formula("1", triggers=[REDIS]), "spec.triggers[0].name is required"),
         (with_formula("1", activation="few"), "activationTarget must be a number"),

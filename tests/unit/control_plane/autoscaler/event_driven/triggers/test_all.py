@@ -81,7 +81,7 @@ def test_redis_host_and_port_can_replace_the_address() -> None:
     [
         ({"authModes": "oauth"}, {}, "authModes 'oauth' is not supported"),
         ({"authModes": "bearer"}, {}, "authenticationRef: the parameter bearerToken is required"),
-        ({}, {"ca": "x"}, "asks for TLS, which would not be used"),
+        ({}, {"ca": "x"}, "has TLS settings that would not be used"),
         ({"awsRegion": "x"}, {}, "awsRegion is not supported"),
         ({"threshold": "0"}, {}, "threshold must be more than 0"),
         ({"serverAddress": "file:///etc/passwd"}, {}, "serverAddress must begin with http"),

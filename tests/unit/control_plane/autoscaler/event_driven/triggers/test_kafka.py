@@ -117,7 +117,7 @@ async def test_sasl_credentials_are_sent_only_over_verified_tls(*, sasl: str, me
         ({"sasl": "plaintext"}, {"username": "a"}, "the parameter password is required"),
         ({"tls": "true"}, {}, "tls 'true' is not supported, only disable, enable"),
         ({"enableTLS": "true"}, {}, "enableTLS is not supported"),
-        ({"tls": "disable"}, {"tls": "enable"}, "tls differs from that of the authentication"),
+        ({"tls": "disable"}, {"tls": "enable"}, "tls conflicts with the value in the authentication"),
         ({}, {"ca": CA}, "set tls to enable"),
         ({}, {"username": "a", "password": "b"}, "sasl is required"),
         ({"limitToPartitionsWithLag": "true"}, {}, "topic must be specified"),

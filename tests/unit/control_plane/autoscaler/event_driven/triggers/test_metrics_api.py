@@ -60,7 +60,7 @@ async def test_a_failure_does_not_show_the_key() -> None:
 async def test_values_of_responding_endpoints_are_aggregated(*, way: str, value: int) -> None:
     metadata = {**METADATA, "aggregateFromKubeServiceEndpoints": "true", "aggregationType": way}
     assert (await read("metrics-api", metadata, http=servers(1, 5)[0])).value == value
-    with pytest.raises(TriggerFailure, match="none of 3 endpoints"):
+    with pytest.raises(TriggerFailure, match="none of the 3 endpoints"):
         await read("metrics-api", metadata, http=MemoryHttp())
 
 

@@ -78,7 +78,7 @@ async def test_tls_is_as_the_connection_string_says(*, port: int) -> None:
         ({"connectionString": "root@unix(/run/mysqld/mysqld.sock)/a"}, "must be USER:PASSWORD@tcp"),
         (dsn(1, "&tls=custom"), "has tls=custom"),
         (dsn(1, "&allowAllFiles=true"), "has allowAllFiles, which is not supported"),
-        ({**dsn(1, "&tls=false"), "ca": CA}, "asks for TLS, which would not be used"),
+        ({**dsn(1, "&tls=false"), "ca": CA}, "has TLS settings that would not be used"),
     ],
 )
 def test_invalid_mysql_settings_are_rejected(auth: dict[str, str], problem: str) -> None:

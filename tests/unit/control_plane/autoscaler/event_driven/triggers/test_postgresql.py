@@ -81,10 +81,10 @@ async def test_tls_is_as_sslmode_says(*, port: int) -> None:
 @pytest.mark.parametrize(
     ("query", "problem"),
     [
-        ("SELECT 1 WHERE false", "gives no row"),
-        ("SELECT 1, 2", "gives 2 columns"),
-        ("SELECT NULL", "gives NULL"),
-        ("SELECT 'private'", "gives no number"),
+        ("SELECT 1 WHERE false", "returned no rows"),
+        ("SELECT 1, 2", "returned 2 columns"),
+        ("SELECT NULL", "returned NULL"),
+        ("SELECT 'private'", "did not return a number"),
         ("SELECT * FROM missing", '"missing" does not exist'),
     ],
 )
@@ -99,11 +99,11 @@ async def test_a_query_must_give_one_number(*, port: int, query: str, problem: s
     [
         ({"connection": "host=/run/postgresql user=a"}, "must be HOST:PORT"),
         ({"connection": "host=a,b user=a"}, "must be HOST:PORT"),
-        ({"connection": "host=a user=a sslkey=/etc/key"}, "has sslkey, a file"),
+        ({"connection": "host=a user=a sslkey=/etc/key"}, "has sslkey, but files are not supported"),
         ({"connection": "host=a user=a channel_binding=require"}, "has channel_binding, which is not supported"),
         ({"connection": "mysql://a:hush@b"}, "must be postgresql://"),
-        ({**url(1, "disable"), "ca": CA}, "asks for TLS, which would not be used"),
-        ({**url(1, "disable"), "sslmode": "require"}, "differs from that of the connection"),
+        ({**url(1, "disable"), "ca": CA}, "has TLS settings that would not be used"),
+        ({**url(1, "disable"), "sslmode": "require"}, "conflicts with the value in the connection"),
         ({**url(1, "prefer"), "tls": "enable"}, "the parameter tls is not supported"),
     ],
 )

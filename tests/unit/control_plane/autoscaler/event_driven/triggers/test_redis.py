@@ -68,7 +68,7 @@ async def test_length_is_read_for_collection_keys_and_errors_are_reported() -> N
     with pytest.raises(TriggerFailure, match="invalid password"):
         await asked(server, password="other")
     server.close()
-    with pytest.raises(TriggerFailure, match="-1 makes no sense"):
+    with pytest.raises(TriggerFailure, match="invalid length -1"):
         await asked(await redis(length=b":-1"))
 
 

@@ -35,14 +35,14 @@ def test_value_location_extracts_the_number_in_each_format(
 @pytest.mark.parametrize(
     ("language", "body", "location", "problem"),
     [
-        ("json", JSON, "a.list.2.n", "has nothing at"),
+        ("json", JSON, "a.list.2.n", "has no value at"),
         ("json", JSON, "a.yes", "must point to a numeric value"),
         ("json", JSON, "a.word", "must point to a numeric value"),
-        ("json", b"<html>", "a", "is no JSON"),
-        pytest.param("json", b"[" * 100_000, "a", "is no JSON", id="deep"),
-        ("yaml", b"a: [", "a", "is no YAML"),
-        ("xml", b"{}", "a", "is no XML"),
-        ("prometheus", TEXT, 'jobs_total{queue="c"}', "has nothing at"),
+        ("json", b"<html>", "a", "is not valid JSON"),
+        pytest.param("json", b"[" * 100_000, "a", "is not valid JSON", id="deep"),
+        ("yaml", b"a: [", "a", "is not valid YAML"),
+        ("xml", b"{}", "a", "is not valid XML"),
+        ("prometheus", TEXT, 'jobs_total{queue="c"}', "has no value at"),
     ],
 )
 def test_non_numeric_value_fails_with_the_reason(language: str, body: bytes, location: str, problem: str) -> None:

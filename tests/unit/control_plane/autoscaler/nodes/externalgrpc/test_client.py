@@ -118,7 +118,7 @@ async def test_failing_group_does_not_block_other_groups(cluster: NodesWorld) ->
     cluster.pods(1)
     await cluster.settle(60)
     assert cluster.nodes() == ["host-of-small-1"]
-    said = "node group broken is left alone: NodeGroupTargetSize: the cloud is away"
+    said = "cannot scale node group broken: NodeGroupTargetSize: the cloud is away"
     assert cluster.events("NodeGroupsHeld") == [said]
 
 
@@ -129,5 +129,5 @@ async def test_failing_node_groups_call_suspends_all_scaling(cluster: NodesWorld
     cluster.pods(1)
     await cluster.settle(30)
     (said,) = cluster.events("NodeGroupsHeld")
-    assert said.startswith("the node provider cannot be asked: NodeGroups: ")
+    assert said.startswith("the node provider is unavailable: NodeGroups: ")
     assert cluster.provider.calls == []

@@ -38,7 +38,7 @@ def test_cloud_config_is_read_in_common_editor_encodings(tmp_path: Path, encodin
         ("address: [", "it is not valid YAML"),
         ("address: provider", "address must be HOST:PORT or unix:PATH, not 'provider'"),
         ("address: https://provider:8086", "address must be HOST:PORT"),
-        ("address: provider:8086\nca: x", "there is no key 'ca'; there are: address, cacert"),
+        ("address: provider:8086\nca: x", "unknown key 'ca'; supported keys: address, cacert"),
         ("address: provider:8086\ncacert: x", "together; missing: cert, key"),
         ("address: provider:8086\ngrpc_timeout: 5", "grpc_timeout must be a duration such as 5s, not '5'"),
         ("{address: 'provider:8086', cacert: HERE/x, cert: x, key: x}", "/x cannot be read: No such file"),
@@ -54,7 +54,7 @@ def test_invalid_cloud_config_is_rejected(tmp_path: Path, text: str, said: str) 
 
 
 def test_nodes_flag_is_rejected_for_externalgrpc(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match="are not for externalgrpc"):
+    with pytest.raises(ValueError, match="cannot be used with externalgrpc"):
         opened(tmp_path, "address: provider:8086", nodes=("0:1:small",))
 
 

@@ -52,8 +52,8 @@ async def test_size_changes_show_at_once_and_respect_group_limits(cluster: Nodes
         (client.increase("absent", 1), "there is no node group 'absent'"),
         (client.decrease_target("small", -1), "size decrease must be negative"),
         (client.decrease_target("small", 1), "a smaller target would delete nodes"),
-        (client.delete_nodes("other", ["hollow://small-1"]), "hollow://small-1 is no node of group other"),
-        (client.delete_nodes("small", ["hollow://small-1", "stranger"]), "stranger is no node of group small"),
+        (client.delete_nodes("other", ["hollow://small-1"]), "hollow://small-1 is not a node of group other"),
+        (client.delete_nodes("small", ["hollow://small-1", "stranger"]), "stranger is not a node of group small"),
     ):
         with pytest.raises(ProviderError, match=said):
             await change
@@ -94,7 +94,7 @@ async def test_provider_errors_are_passed_to_the_client(cluster: NodesWorld) -> 
     client = await connected(cluster, HollowProvider(cluster.machines, [group()]))
     faults = cluster.provider.faults
     faults.away = True
-    with pytest.raises(ProviderError, match="nobody listens") as refusal:
+    with pytest.raises(ProviderError, match="the provider is unreachable") as refusal:
         await client.refresh()
     assert refusal.value.busy
     faults.away, faults.cannot_make = False, ErrorClass.QUOTA_EXCEEDED

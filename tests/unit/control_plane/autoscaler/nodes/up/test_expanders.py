@@ -74,9 +74,9 @@ async def test_priority_expander_picks_the_highest_and_reloads_its_configmap(clu
         (None, "Invalid", "not found"),
         ({}, "Invalid", "`priorities` must map numbers to lists"),
         ({"priorities": "10: ["}, "Invalid", "`priorities` is not valid YAML"),
-        ({"priorities": "high: [large]"}, "Invalid", "priority 'high' is no whole number"),
+        ({"priorities": "high: [large]"}, "Invalid", "priority 'high' is not an integer"),
         ({"priorities": "10: large"}, "Invalid", "priority 10 must have a list"),
-        ({"priorities": "10: ['*large']"}, "Invalid", "'*large' of priority 10 is no regular expression"),
+        ({"priorities": "10: ['*large']"}, "Invalid", "'*large' of priority 10 is not a valid regular expression"),
         ({"priorities": "10: [other]"}, "NoGroupMatched", "none of the node groups that could grow has a priority"),
     ],
 )
@@ -104,7 +104,7 @@ async def test_price_expander_picks_the_cheapest_group(cluster: NodesWorld, *, o
     cluster.scale_by(provider, expander=("price",))
     assert await first_call(cluster) == "increase spot 2"
     assert cluster.events("PriceUnknown") == [
-        "Price expander: group odd has no price, and comes last: -2.0 is no price"
+        "Price expander: group odd has no price, and comes last: -2.0 is not a valid price"
     ]
 
 

@@ -173,7 +173,7 @@ BAD = [
     ),
     (
         {"matchConstraints": {"resourceRules": [{**RULE, "operations": ["CONNECT"]}]}},
-        "operations: Forbidden: CONNECT is not supported here: connections are not changed",
+        "operations: Forbidden: CONNECT is not supported: Argosy cannot mutate CONNECT requests",
     ),
     ({"mutations": [{"patchType": "JSONPatch"}]}, "jsonPatch: Required value: must be specified when patchType is"),
     ({"mutations": [{"patchType": "Merge"}]}, 'Unsupported value: "Merge": supported values: "ApplyConfiguration"'),
