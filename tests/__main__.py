@@ -1,12 +1,12 @@
-"""`python -m tests`: every test, in four sessions of pytest side by side, and the static checks beside them.
+"""`python -m tests` runs every test in four parallel pytest sessions, together with the static checks.
 
-The end-to-end tests mostly wait for a cluster. They are two sessions that take equally long
-(tests/e2e/conftest.py). Everything else finds room beside them, at a lower priority, as what is waited for shall not
-wait for processors, and in two sessions, to use both when the clusters are gone. A line says of which session it is.
+The end-to-end tests mostly wait for clusters and are split into two equally long sessions (tests/e2e/conftest.py).
+The other tests run at a lower priority so that the clusters do not wait for CPU, and in two sessions so that they use
+both cores once the clusters are gone. Each output line is prefixed with its session.
 
-Hundreds of real processes on a machine that is busy throughout meet stalls that no deadline in a test foresees. So
-the few that failed are run once more at the end, alone, and named as unsteady if they pass then: each is a bug to be
-found, in a test or in Argosy. Exits with 1 when one fails again, or when more failed than chance explains.
+Hundreds of real processes on a busy machine can stall beyond any test's deadline. So if only a few tests fail, they
+are rerun alone at the end and reported as UNSTEADY if they then pass. Each is still a bug, in the test or in Argosy.
+Exits with 1 if a test fails again, or if too many failed to be chance.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ SESSIONS = {
     "rest": ("tests/unit", *(f"--ignore={folder}" for folder in CORE), "tests/sim", "tests/page"),
 }
 PATIENT = ("core", "rest")
-"""Sessions that find room beside the others."""
+"""The sessions that run at a lower CPU priority."""
 LESSER = ("nice", "-n", "5")
 CHECKS = ("make", "--no-print-directory", "lint", "types", "imports")
 # pytest remembers here what failed.
@@ -59,7 +59,7 @@ class Running:
         self._copying.start()
 
     def _copy(self) -> None:
-        """Each line as soon as it is whole."""
+        """Print each line of the process's output as soon as it is complete."""
         assert self.process.stdout is not None
         for line in self.process.stdout:
             self.say(line)
@@ -69,14 +69,14 @@ class Running:
             print(f"{self.name:>5} | {line.rstrip()}", flush=True)
 
     def wait(self) -> int:
-        """Until it has ended and all is printed; its exit code."""
+        """Wait for the process to exit and its output to be printed, and return its exit code."""
         code = self.process.wait()
         self._copying.join()
         return code
 
 
 class Session(Running):
-    """One pytest with its own memory of what failed."""
+    """A pytest process with its own cache of failed tests."""
 
     def __init__(self, name: str, arguments: Sequence[str], cache: Path, output: threading.Lock) -> None:
         self._cache = cache / name
@@ -85,14 +85,14 @@ class Session(Running):
         super().__init__(name, (*(LESSER if name in PATIENT else ()), *self._command), output)
 
     def failed(self) -> list[str]:
-        """The tests that failed last, as pytest names them."""
+        """Return the node IDs of the tests that failed in the last run."""
         try:
             return list(json.loads((self._cache / "v/cache/lastfailed").read_bytes()))
         except FileNotFoundError:
             return []
 
     def try_again(self) -> int:
-        """Only what failed, now that nothing else runs; the exit code."""
+        """Rerun only the failed tests, now that nothing else is running, and return the exit code."""
         unsteady = self.failed()
         self._start((*self._command, "--last-failed"))
         code = self.wait()
@@ -105,7 +105,7 @@ class Session(Running):
 def main(
     sessions: Mapping[str, Sequence[str]] = SESSIONS, cache: Path = CACHE, checks: Sequence[str] = CHECKS
 ) -> int:
-    # A script's background process ignores it, and would hand that on to the sessions, which it is to stop.
+    # A script's background process ignores SIGINT. The sessions would inherit that and could not be stopped.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     output = threading.Lock()
     checking = [Running("check", (*LESSER, *checks), output)] if checks else []
@@ -113,7 +113,7 @@ def main(
     stopped = False
 
     def stop(*_: object) -> None:
-        """They clean up and end, as they do when the terminal tells all of us to stop."""
+        """Send SIGINT to all child processes so that they clean up and exit, as on Ctrl-C."""
         nonlocal stopped
         stopped = True
         for session in [*checking, *running]:
@@ -130,7 +130,7 @@ def main(
     if not stopped and sum(len(session.failed()) for session in running) <= MOST_TRIED_AGAIN:
         codes.update({session: session.try_again() for session in running if codes[session] == TESTS_FAILED})
     for session in running:
-        # Named again where whoever looks at the end of a long log sees them.
+        # Repeat the failures at the end, where they are easy to find in a long log.
         for test in session.failed() if codes[session] else ():
             session.say(f"FAILED {test}")
     for session, code in codes.items():

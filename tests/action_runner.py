@@ -1,4 +1,6 @@
-"""Plays GitHub's runner for action.yml: inputs as variables, its files, `main`, later steps, and `post`."""
+"""Simulates the GitHub Actions runner for action.yml: input variables, runner files, `main`, later steps and
+`post`.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +38,7 @@ class Job:
         return Path(self.variables[file]).read_text().splitlines()
 
     def action(self, step: str, status: str = "success") -> subprocess.CompletedProcess[str]:
-        """`main` or `post`. Defaults are evaluated anew for each."""
+        """Run the action's `main` or `post` step, evaluating the input defaults again each time."""
         defaults = {name: item.get("default", "") for name, item in ACTION["inputs"].items()}
         inputs = {name: value.replace("${{ job.status }}", status) for name, value in defaults.items()} | self._inputs
         variables = {f"INPUT_{name.upper()}": value for name, value in inputs.items()}
@@ -44,7 +46,7 @@ class Job:
         return self._run(["node", str(ROOT / ACTION["runs"][step])], variables)
 
     def run(self, script: str) -> subprocess.CompletedProcess[str]:
-        """A later step."""
+        """Run a shell script as a later step of the job."""
         return self._run(["bash", "-e", "-o", "pipefail", "-c", script], {})
 
     def _run(self, line: list[str], more: dict[str, str]) -> subprocess.CompletedProcess[str]:

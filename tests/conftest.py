@@ -1,4 +1,4 @@
-"""What every test session needs."""
+"""The pytest hooks shared by all tests: skipping soak tests and tuning the garbage collector."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 YOUNG_OBJECTS = 50_000
-"""So many are made before the collector looks at them: most tests end earlier."""
+"""The number of allocations that triggers a garbage collection. Most tests finish before reaching it."""
 
 
 def pytest_collection_finish() -> None:

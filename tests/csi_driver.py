@@ -27,7 +27,7 @@ CHANGES = ("StageVolume", "UnstageVolume", "PublishVolume", "UnpublishVolume")
 
 class FolderDriver:
     def __init__(self, data: Path | None = None) -> None:
-        """`data` is where volumes are; without it nothing is mounted."""
+        """Create a driver that keeps its volumes in `data`. If `data` is None, it mounts nothing."""
         self._data = data
         self.abilities = {"STAGE_UNSTAGE_VOLUME", "GET_VOLUME_STATS", "EXPAND_VOLUME"}
         self.info = pb.NodeGetInfoResponse(node_id="id-1", accessible_topology=pb.Topology(segments={ZONE: "a"}))
@@ -38,7 +38,7 @@ class FolderDriver:
         self.sizes: dict[str, int] = {}
         self.requests: list[tuple[str, Any]] = []
         self.failing: dict[str, Code] = {}
-        """By call, such as `StageVolume`."""
+        """The error code to return for each failing call, such as `StageVolume`."""
         self.held: dict[str, asyncio.Event] = {}
         """Calls that wait until their event is set."""
 
@@ -46,7 +46,7 @@ class FolderDriver:
         return [request for name, request in self.requests if name == call]
 
     def history(self) -> list[str]:
-        """What it was asked to change, without repetitions."""
+        """Return the stage and publish operations requested, and their reverses, without consecutive duplicates."""
         names = [name.removesuffix("Volume") for name, _ in self.requests if name in CHANGES]
         return [name for index, name in enumerate(names) if names[index - 1 : index] != [name]]
 

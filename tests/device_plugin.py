@@ -1,7 +1,7 @@
-"""A device plug-in for tests, with devices that only pretend: `python device_plugin.py FOLDER RESOURCE COUNT`.
+"""A device plugin with fake devices, for tests: `python device_plugin.py DIRECTORY RESOURCE COUNT`.
 
-As a program it registers again whenever its socket is removed, as real ones do, and takes a device for unhealthy
-while FOLDER has a file `ID.broken`.
+Run as a program, it registers again whenever its socket is removed, as real plugins do, and reports a device as
+unhealthy while DIRECTORY contains a file `ID.broken`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ SERVICE = "/v1beta1.DevicePlugin/"
 
 class DevicePlugin:
     def __init__(self, network: Network, folder: str, resource: str, devices: dict[str, Iterable[int]]) -> None:
-        """`devices` are ids with their NUMA nodes."""
+        """Create a plugin. `devices` maps each device ID to its NUMA nodes."""
         self._network = network
         self._folder = folder
         self.resource = resource
@@ -37,7 +37,7 @@ class DevicePlugin:
         self._server: Server | None = None
 
     async def start(self, version: str = "v1beta1") -> None:
-        """Raises RpcError when the agent refuses it."""
+        """Start serving and register with the kubelet. Raise RpcError if the kubelet rejects the plugin."""
         await self.serve()
         endpoint = os.path.basename(self.socket)
         request = pb.RegisterRequest(version=version, endpoint=endpoint, resource_name=self.resource)
@@ -92,7 +92,7 @@ class DevicePlugin:
         return pb.AllocateResponse(container_responses=[self.equipment(ids)]).SerializeToString()
 
     def equipment(self, ids: list[str]) -> pb.ContainerAllocateResponse:
-        """Each device is a /dev/zero."""
+        """Build the Allocate response for the devices, each of which is backed by /dev/zero."""
         return pb.ContainerAllocateResponse(
             envs={"DEVICES": ",".join(ids), "VENDOR": "plug-in"},
             devices=[

@@ -12,13 +12,13 @@ from argosy.host import architecture
 
 
 def archived(archive: bytes) -> dict[str, bytes]:
-    """The files of a tar."""
+    """Return the contents of a tar archive's files, by name."""
     with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
         return {item.name: tar.extractfile(item).read() for item in tar if item.isfile()}  # type: ignore[union-attr]
 
 
 def docker_archive(one: oci.Image) -> bytes:
-    """As `docker save` writes it."""
+    """Build an image archive in the format of `docker save`."""
     layers = {f"{oci.digest(layer)[7:]}/layer.tar": (layer, 0o644) for layer in one.layers}
     config = json.dumps(
         {
@@ -35,7 +35,9 @@ def docker_archive(one: oci.Image) -> bytes:
 
 
 def pulled_archive(one: oci.Image, have: Sequence[str], published: Sequence[str]) -> bytes:
-    """Docker's, since its images are kept by containerd: all platforms are named, those it pulled are there."""
+    """Build an archive as Docker's containerd image store saves it: it lists all `published` platforms but contains
+    only those in `have`.
+    """
     files: dict[str, bytes] = {}
     listed, top = [], {}
     for arch in published:

@@ -1,14 +1,13 @@
-"""A load generator: `load.py URL RATE [--every-second] [--timeout-s 30]`, until stdin closes.
+"""A load generator that runs until stdin closes: `load.py URL RATE [--every-second] [--timeout-s 30]`.
 
-RATE requests a second, each on a new connection, whether or not the ones before were answered. The last line it
-prints is JSON: requests sent and failed, how often each error (with the times of its first and last) and each answer
-came, latencies in milliseconds. With --every-second an empty one when it begins and one for each second come before
-it. It is run inside a node's network, so it stands alone: the standard library only.
+It sends RATE requests per second, each on a new connection, without waiting for earlier responses. Its last output
+line is JSON: requests sent and failed, counts of each error (with its first and last time) and each response, and
+latencies in milliseconds. With --every-second it also prints an empty report at the start and one per second. It runs
+inside a node's network namespace and uses only the standard library.
 
-What a rule sends to where nobody is stays without an answer however long one waits; what a machine with too much to
-do answers late is not lost. Hence the long time-out. Such a machine may not let the generator itself run for seconds;
-that time (`stalled_s`) does not count against a request's, as its answer may have been there long since. Latencies
-are as they were seen.
+The timeout is long in order to tell requests routed to a dead endpoint, which never get a response, from late
+responses on an overloaded machine. Time during which the generator itself got no CPU (`stalled_s`) does not count
+toward a request's timeout, because the response may already have arrived. Latencies are reported as observed.
 """
 
 import argparse
@@ -22,15 +21,15 @@ import time
 from urllib.parse import urlsplit
 
 MAX_ERRORS = 5
-"""Kinds of them that are told apart."""
+"""The number of distinct errors that are counted separately."""
 PRIORITY = -10
 TICK_S = 0.005
 STALL_S = 0.1
-"""Who sleeps for a tick and wakes so much later was not let run."""
+"""A tick that wakes later than this means that the process was starved of CPU."""
 
 
 class Tally:
-    """What a stretch of time brought."""
+    """Request counts, errors and latencies for a period of time."""
 
     def __init__(self) -> None:
         self.sent = 0
@@ -65,7 +64,7 @@ class Tally:
 
 
 class Generator:
-    """`look` is to be called all the time: it begins requests and ends those that take too long."""
+    """Sends requests at a steady rate. Call `look` continually to start new requests and cancel overdue ones."""
 
     def __init__(self, url: str, rate: float, timeout_s: float) -> None:
         parts = urlsplit(url)
@@ -84,7 +83,9 @@ class Generator:
         return bool(self._under_way)
 
     def look(self, *, begin: bool) -> float:
-        """Seconds since the start."""
+        """Cancel overdue requests and, if `begin` is set, start those that are due. Return the seconds since the
+        start.
+        """
         now = self._loop.time()
         passed_s, self._looked = now - self._looked, now
         self._run_s += min(passed_s, STALL_S)
@@ -103,7 +104,7 @@ class Generator:
         return now - self._start
 
     async def _one(self) -> None:
-        """One request; a failure says in which part of it."""
+        """Send one request and record the result. A failure names the phase in which it occurred."""
         loop = self._loop
         begun = loop.time()
         part = ["connecting"]
@@ -157,7 +158,7 @@ async def main(url: str, rate: float, timeout_s: float, every_second: bool) -> N
 
 
 def take_precedence() -> None:
-    """What measures must not be what waits for a processor; without the right to it goes on as it is."""
+    """Raise this process's CPU priority if permitted, so that the measurement does not wait for a CPU."""
     with contextlib.suppress(OSError):
         os.setpriority(os.PRIO_PROCESS, 0, PRIORITY)
 

@@ -1,8 +1,8 @@
-"""A small API in memory behind the real wire: what clients and controllers need of an API server, and no more.
+"""A minimal in-memory API server behind the real RPC layer, for testing clients and controllers.
 
-It keeps Kubernetes' rules on resourceVersion, conflicts, uids, generation, status, finalizers, graceful deletion,
-generateName and watch; it has no admission, defaults, schema or authorisation. `compact()` forgets the past, `fail`
-makes calls fail, `calls` counts what arrived.
+It follows Kubernetes' rules for resourceVersion, conflicts, UIDs, generation, status, finalizers, graceful deletion,
+generateName and watch. It has no admission, defaulting, schemas or authorization. `compact()` discards history,
+`fail` makes calls fail, and `calls` records the writes received.
 """
 
 import asyncio
@@ -36,7 +36,7 @@ def _scale_of(obj: JsonObject) -> JsonObject:
 
 
 def merged(target: Any, patch: Any) -> Any:
-    """RFC 7386."""
+    """Apply a JSON merge patch (RFC 7386) and return the result."""
     if not isinstance(patch, dict):
         return patch
     result = dict(target) if isinstance(target, dict) else {}
@@ -74,10 +74,10 @@ class MemoryApi:
         self.calls: list[tuple[str, str, str, str]] = []
         """(verb, resource, key, subresource) of writes, in order."""
         self.outdated: list[str] = []
-        """Resources of writes that went by a version that was no longer the last."""
+        """The resource of each write that was rejected for a stale resourceVersion."""
         self.fail: Callable[[str, str, JsonObject], errors.ApiError | None] = lambda _verb, _resource, _obj: None
         self.admit: Callable[[str, JsonObject], JsonObject] = lambda _resource, obj: obj
-        """What webhooks make of (resource, object) that is created."""
+        """Stands in for mutating webhooks: maps the resource and object of a create to the object to store."""
         self._changed = asyncio.Event()
         self._streams: dict[int, asyncio.Event] = {}
         self._next_stream = 0
@@ -151,7 +151,7 @@ class MemoryApi:
         return _answer(_scale_of(found) if target.subresource == "scale" else found)
 
     def _discovery(self, _body: bytes) -> bytes:
-        """It serves whatever it is asked for, and names nothing."""
+        """Return an empty discovery document. This API serves any resource without listing it."""
         return _answer({"kind": "APIGroupDiscoveryList", "items": []})
 
     def _list(self, body: bytes) -> bytes:

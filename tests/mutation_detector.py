@@ -1,6 +1,6 @@
-"""Finds who changes an object that an informer's cache holds: it is shared, so it changes for everybody.
+"""Detects code that mutates an object in an informer's cache, which all readers share.
 
-client-go's `CacheMutationDetector`. It is in force in every unit test (tests/unit/conftest.py).
+Like client-go's `CacheMutationDetector`. It is active in every unit test (tests/unit/conftest.py).
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ import orjson
 from argosy.objects.types import JsonObject
 
 MAX_HELD: Final = 20_000
-"""Beyond so many the oldest is compared at once, and let go."""
+"""Beyond this many objects, the oldest is checked immediately and released."""
 
 
 class MutationDetector:
-    """Keeps each object that came into a cache, with its text of that moment: to copy it would cost several times."""
+    """Keeps each cached object with its JSON at the time it was cached, which is much cheaper than a copy."""
 
     def __init__(self) -> None:
         self._held: deque[tuple[str, JsonObject, bytes]] = deque()
@@ -29,7 +29,7 @@ class MutationDetector:
             self._compare_oldest()
 
     def mutations(self) -> list[str]:
-        """What was changed since the last call, by key and field; also of objects that were replaced or removed."""
+        """Return the key and field of each mutation since the last call, including in objects no longer cached."""
         while self._held:
             self._compare_oldest()
         found, self._found = self._found, []

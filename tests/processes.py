@@ -1,4 +1,4 @@
-"""What the kernel says of a process."""
+"""Reads a process's state from /proc."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from pathlib import Path
 
 
 def state(pid: int) -> str:
-    """`S` while it waits, `T` when it is stopped where it is…; empty when it is gone."""
+    """Return a process's state letter, such as `S` (sleeping) or `T` (stopped), or "" if it is gone."""
     try:
         return Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace").rpartition(")")[2].split()[0]
     except (FileNotFoundError, ProcessLookupError):

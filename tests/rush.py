@@ -1,4 +1,4 @@
-"""A client that has many writes under way, for tests of what gives way to them."""
+"""Simulates a client with many writes in flight, to test work that yields to them."""
 
 import contextlib
 from collections.abc import Iterator

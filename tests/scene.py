@@ -1,9 +1,9 @@
-"""Tests that are coroutines: `scene` says what runs them, and what that gives them.
+"""The `scene` decorator, which turns a coroutine into a pytest test by naming the function that runs it.
 
     @scene(with_api, audit=True)
     async def test_create(api, *, kind): …
 
-`with_api(test, audit=True)` calls the test with an API server, and pytest fills in what stands behind the asterisk.
+Here `with_api(test, audit=True)` calls the test with an API server, and pytest supplies the keyword-only parameters.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ Body = Callable[..., Coroutine[Any, Any, None]]
 def scene(
     stage: Callable[..., object] | str, *arguments: Any, **settings: Any
 ) -> Callable[[Body], Callable[..., None]]:
-    """`stage` is called with the test and what else is given here, and runs the test to its end.
+    """Decorate an async test so that `stage(test, *arguments, **settings)` runs it to completion.
 
-    A text names the fixture that is a stage, or that has one: `"with_api"`, `"store.run"`.
+    A string names a fixture, or a fixture's method, to use as the stage: `"with_api"`, `"store.run"`.
     """
     fixture, _, method = stage.partition(".") if isinstance(stage, str) else ("", "", "")
 

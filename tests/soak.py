@@ -1,4 +1,4 @@
-"""Whether `make soak` runs the tests, which has hours: it tries all of what `make test` only takes examples of."""
+"""Whether the tests run under `make soak`, which covers exhaustively what `make test` only samples."""
 
 import os
 

@@ -21,7 +21,7 @@ ROUNDS = 3
 WRITES = ((1, 200), (32, 1000))
 """(requests at once, objects that are created, changed and deleted in a round)"""
 GETS = 3
-"""So many of them for each object."""
+"""The number of GET requests for each object."""
 FILL_AT_ONCE = 32
 SPACES = {"few": 500, "some": 2_500, "many": 10_000, "rest": 12_000}
 """ConfigMaps by namespace."""
@@ -34,7 +34,7 @@ FORMS = {
     "protobuf": "application/vnd.kubernetes.protobuf",
     "table": "application/json;as=Table;g=meta.k8s.io;v=v1",
 }
-"""What curl, Go's clients and `kubectl get` ask for."""
+"""The response formats requested by curl, Go clients and `kubectl get`."""
 QUIET = ("controllers-1", "autoscaler-1", "scheduler-1", "metrics-1", "dns-1")
 
 
@@ -47,7 +47,7 @@ def measure(bench: Bench) -> Iterator[Table]:
 
 @contextlib.contextmanager
 def prepared(bench: Bench) -> Iterator[list[Server]]:
-    """Argosy's, and after it the peer's if there is one."""
+    """Start Argosy's API server and, if available, kube-apiserver, and yield them in that order."""
     need("h2load", "kubectl")
     bench.need_root()
     programs = peers.folder()
@@ -63,7 +63,7 @@ def prepared(bench: Bench) -> Iterator[list[Server]]:
 
 @contextlib.contextmanager
 def _argosy(bench: Bench) -> Iterator[tuple[Cluster, tuple[int, int]]]:
-    """An API server and its store; what else a cluster has is kept down."""
+    """Start Argosy's API server and etcd, with the other components stopped."""
     cluster = Cluster(f"{bench.name}-a", Path(bench.folder) / "kubeconfig-a", "kubectl")
     try:
         flags = ("--no-uplink", "--nodes", "0", "--stores", "1", "--port", str(free_ports(1)[0]))
@@ -80,7 +80,9 @@ def compared(title: str, columns: Sequence[str], servers: Sequence[Server]) -> T
 
 
 def in_turn(servers: Sequence[Server], measure: Callable[[Server], Sequence[float]]) -> list[list[Cell]]:
-    """For each figure that `measure` gives: the servers' medians, and that of the first one's ratio in a round."""
+    """Measure the servers alternately. For each figure, return their medians and the median ratio of the first server
+    to each other one.
+    """
     rounds = [[measure(server) for server in servers] for _ in range(ROUNDS)]
     found: list[list[Cell]] = []
     for figures in zip(*([zip(*seen, strict=True) for seen in rounds]), strict=True):
@@ -115,7 +117,7 @@ def _lists(servers: Sequence[Server]) -> Table:
 
 
 def compare_lists(servers: Sequence[Server]) -> Table:
-    """Of what `_lists` put there."""
+    """Compare the servers' list rates for the ConfigMaps that `_lists` created."""
     table = compared("API server, lists of ConfigMaps per second by REST", ("objects", "listed", "as"), servers)
     for namespace, limit in LISTS:
         there = SPACES.get(namespace) or sum(SPACES.values())

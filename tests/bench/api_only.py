@@ -24,7 +24,7 @@ class Taken:
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    """Each in turn, so that a slow moment meets them all."""
+    """Measure each way to start an API server, alternating so that machine load affects all equally."""
     programs = peers.folder()
     ways: dict[str, Callable[[int], tuple[float, int]]] = {
         "argosy up --api-only": lambda number: _argosy(bench, number),
@@ -46,7 +46,9 @@ def measure(bench: Bench) -> Iterator[Table]:
 
 
 def _argosy(bench: Bench, number: int, *flags: str) -> tuple[float, int]:
-    """Controllers and scheduler are part of it, though nobody waits for them."""
+    """Start an API-only cluster and return its startup time and memory. The memory includes the controllers and
+    scheduler, which startup does not wait for.
+    """
     cluster = Cluster(f"{bench.name}-{number}", bench.folder / "api-only" / "kubeconfig", "kubectl")
     begun = time.monotonic()
     cluster.argosy("up", "--api-only", *flags)
@@ -64,6 +66,6 @@ def _peer(programs: Path, files: Path) -> tuple[float, int]:
 
 
 def _memory(pids: Sequence[int]) -> int:
-    """Once everything was loaded."""
+    """Return the processes' total PSS in bytes, after waiting for them to finish loading."""
     time.sleep(3)
     return sum(found.pss_bytes for pid in pids if (found := usage.read(pid, memory=True)) is not None)

@@ -1,4 +1,4 @@
-"""What the benches share: one cluster for those that need one, clocks, statistics."""
+"""Shared benchmark helpers: a common cluster, waiting and statistics."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ class Start:
 
     wall_s: float
     cpu_s: float
-    """Of the command and of the cluster's processes."""
+    """The CPU time of the command and of the cluster's processes."""
     steps: dict[str, float]
 
 
 @dataclass
 class Bench:
-    """One run of the runner. `close` takes the cluster down."""
+    """The state shared by one benchmark run. `close` deletes its cluster."""
 
     name: str = field(default_factory=lambda: f"bench-{os.getpid()}")
     _cluster: Cluster | None = None
@@ -49,7 +49,7 @@ class Bench:
 
     @property
     def folder(self) -> Path:
-        """For files; it goes at the end."""
+        """The temporary directory, which is removed at the end of the run."""
         return self._folder
 
     def need_root(self) -> None:
@@ -65,7 +65,7 @@ class Bench:
         return self._cluster
 
     def start(self, *flags: str) -> Start:
-        """A new cluster in place of the one that is there; `flags` are of `argosy up`."""
+        """Replace the current cluster with a new one, passing `flags` to `argosy up`."""
         self.stop()
         cluster = Cluster(self.name, self._folder / "kubeconfig", shutil.which("kubectl") or "kubectl")
         self._cluster = cluster
@@ -107,7 +107,7 @@ def need(*programs: str) -> None:
 
 
 def until(check: Callable[[], bool], what: str, timeout_s: float = 60.0, poll_s: float = 0.02) -> None:
-    """Raises CannotMeasure when it is not so in time."""
+    """Poll until `check` returns true. Raise CannotMeasure on timeout."""
     deadline = time.monotonic() + timeout_s
     while not check():
         if time.monotonic() >= deadline:
@@ -130,7 +130,7 @@ def python(module: str, *flags: str) -> list[str]:
 
 
 def terminate(processes: Sequence[subprocess.Popen[bytes]]) -> None:
-    """End what a bench started: asked first, killed after 20 s."""
+    """Terminate the processes, and kill any that is still running after 20 s."""
     for process in processes:
         process.terminate()
     for process in processes:

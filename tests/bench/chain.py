@@ -1,7 +1,7 @@
-"""The chain under load: CPU rises, more pods, no room, a further node, and back; the steps that `make spike` shows.
+"""Benchmarks autoscaling end to end, as `make spike` shows it: CPU rises, pods and a node are added, then removed.
 
-A cluster of its own, of one small node and a node group, with the shortened periods of tests/spike: the figures are
-of the parts' own work. What upstream's periods add to them, `hpa` shows.
+Uses its own cluster (one small node and a node group) with the shortened periods of tests/spike, so the figures show
+the components' own work. The `hpa` benchmark shows what upstream's periods add.
 """
 
 from __future__ import annotations

@@ -59,7 +59,7 @@ def measure(bench: Bench) -> Iterator[Table]:
 
 
 def _writes(cluster: Cluster) -> Counter[tuple[str, str]]:
-    """How many an API server has had, by verb and by resource with its subresource."""
+    """Return the API server's write request counts, by verb and by resource (including the subresource)."""
     lines = cluster.kubectl("get", "--raw", "/metrics").splitlines()
     text = "\n".join(line for line in lines if line.startswith("apiserver_request_total{"))
     found: Counter[tuple[str, str]] = Counter()

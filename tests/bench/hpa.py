@@ -89,7 +89,9 @@ def _autoscaler(name: str) -> JsonObject:
 
 
 async def _react(cluster: Cluster, names: list[str]) -> list[tuple[float, float]]:
-    """Of each: seconds from its pod's getting busy until the metrics say so, and until replicas are asked for."""
+    """Return, for each workload, the seconds from its pod getting busy until the metrics show it and until it is
+    scaled up.
+    """
     api = cluster.client()
     try:
         async with asyncio.timeout(LIMIT_S):

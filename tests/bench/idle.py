@@ -14,7 +14,7 @@ from tests.bench.table import Table
 from tests.bench.usage import Usage
 
 SETTLE_S = 35.0
-"""By then the zygote has ended, whose processor time is the supervisor's from that moment on, and a start's."""
+"""By then the zygote has exited. Its CPU time belongs to startup, but is added to the supervisor's when it exits."""
 QUIET_S = 60.0
 AIM_MIB = 300.0
 AIM_PERCENT = 15.0

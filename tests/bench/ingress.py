@@ -194,7 +194,7 @@ def _peer(bench: Bench, pods: Sequence[str], ip: str, port: int) -> Iterator[sub
 
 
 def _outside(cluster: Cluster, *command: str) -> list[str]:
-    """From the LAN, where the cluster's clients are."""
+    """Return the command line that runs `command` on the LAN, where the cluster's clients are."""
     return ["nsenter", f"--net=/run/netns/argosy-{cluster.name}-lan", *command]
 
 

@@ -26,7 +26,9 @@ START_S = 60.0
 
 
 def folder() -> Path | None:
-    """Where the peers are; None: Argosy is measured alone. Raises CannotMeasure."""
+    """Return the directory of upstream's binaries, or None if PEERS is unset. Raise CannotMeasure if one is
+    missing.
+    """
     named = os.environ.get("PEERS", "")
     if not named:
         return None

@@ -20,7 +20,7 @@ Write = Callable[[int], Awaitable[object]]
 
 
 class PodWrites:
-    """`async with` starts the watches."""
+    """Makes the API writes of a pod's startup. `async with` starts the watches that receive them."""
 
     def __init__(self, api: Client) -> None:
         self._api = api
@@ -46,7 +46,7 @@ class PodWrites:
             pass
 
     def steps(self) -> dict[str, Write]:
-        """In their order, for new pods; each is to be done for all of them before the next."""
+        """Return the writes for new pods, in order. Run each for all pods before starting the next."""
         self._made = []
         return {
             "create": self._create,
@@ -117,7 +117,7 @@ class PodWrites:
 
 
 async def for_each(write: Write, count: int) -> None:
-    """`AT_ONCE` at a time."""
+    """Call `write` for `count` pods, `AT_ONCE` at a time."""
     numbers = iter(range(count))
 
     async def writer() -> None:

@@ -46,7 +46,9 @@ def measure(bench: Bench) -> Iterator[Table]:
 
 
 async def _all(cluster: Cluster) -> tuple[list[float], list[float], float]:
-    """In turn, so that both see the same machine."""
+    """Time pod starts through the bare CRI and through the API, alternating so that both see the same machine
+    load.
+    """
     path = cluster_nodes.runtime_sockets(Layout(cluster.name), [NODE])[NODE]
     channel = GrpcNetwork().dial(f"unix:{path}")
     runtime = CriRuntime(channel)

@@ -26,7 +26,7 @@ from tests.bench.table import Table
 AIM_PERCENT = 3.0
 WRITERS = ("supervisor", "apiserver-1", "control-plane")
 WRITES = 480
-"""Of each turn; a third each creates, updates and deletes."""
+"""The writes in each turn: one third each of creates, updates and deletes."""
 REST_S = 10.0
 """A whole number of periods of what a cluster does at rest, such as renewing leases."""
 SETTLE_S = 1.2
@@ -70,7 +70,10 @@ def _twins(*, api_only: bool) -> Iterator[list[Cluster]]:
 
 
 def _compare(twins: Sequence[Cluster], work: Callable[[], None], rounds: int) -> tuple[float, float, float, float]:
-    """What a turn takes, what a recording adds, and that in percent with its margin. A round records each once."""
+    """Return the CPU ms of one turn of work, the ms that recording adds, that overhead in percent, and its margin.
+
+    Each round records each cluster once.
+    """
     pids = {twin: {name: item.pid for name, item in twin.processes().items()} for twin in twins}
     whole_ms, added_ms = [], []
     work()

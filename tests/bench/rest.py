@@ -34,7 +34,7 @@ def collection(namespace: str = NAMESPACE) -> str:
 
 @dataclass
 class Server:
-    """`pids` are those of the API server and of its store."""
+    """An API server under test. `pids` holds the PIDs of the API server and its etcd."""
 
     name: str
     cluster: Cluster
@@ -43,7 +43,7 @@ class Server:
     _token: str = ""
 
     def prepare(self) -> None:
-        """A namespace, and a service account that may do everything."""
+        """Create the benchmark's namespace and a cluster-admin service account."""
         kubectl = self.cluster.kubectl
         kubectl("create", "namespace", NAMESPACE)
         kubectl("create", "serviceaccount", "bench", "-n", NAMESPACE)

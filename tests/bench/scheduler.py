@@ -60,7 +60,7 @@ class Stack:
     scheduler_pid: int
 
     def cpu_s(self) -> list[float]:
-        """Of API server, store and scheduler."""
+        """Return the CPU seconds used by the API server, etcd and the scheduler."""
         found = [usage.read(pid) for pid in (*self.server.pids, self.scheduler_pid)]
         return [item.cpu_s for item in found if item is not None]
 
@@ -116,8 +116,10 @@ def _round(stack: Stack, namespace: str, count: int) -> list[float]:
 
 
 def _until_seen(server: Server, path: str, count: int, version: str = "") -> float:
-    """When a watch has told of so many objects. One that is cut off for lagging goes on where it was, or without a
-    `version` begins anew. Raises CannotMeasure."""
+    """Return the time at which a watch has reported `count` objects. Raise CannotMeasure on timeout.
+
+    A watch that is closed for lagging resumes where it was, or restarts if no `version` was given.
+    """
     names: set[str] = set()
     deadline, last = time.monotonic() + ROUND_S, {}
     while time.monotonic() < deadline:
@@ -134,7 +136,7 @@ def _until_seen(server: Server, path: str, count: int, version: str = "") -> flo
 
 @contextlib.contextmanager
 def _argosy(bench: Bench) -> Iterator[Stack]:
-    """What else a cluster has is kept down."""
+    """Start Argosy's etcd, API server and scheduler, with the other components stopped."""
     cluster = Cluster(f"{bench.name}-s", bench.folder / "kubeconfig-s", "kubectl")
     try:
         flags = ("--no-uplink", "--nodes", "0", "--stores", "1", "--port", str(free_ports(1)[0]))

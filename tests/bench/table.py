@@ -1,4 +1,4 @@
-"""What a bench prints: tables with a title, and the facts of the machine they were measured on."""
+"""Formats benchmark results as tables, and describes the machine they were measured on."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Table:
         self.rows.append(cells)
 
     def text(self) -> str:
-        """Numbers flush right, the rest flush left."""
+        """Render the table with numbers right-aligned and everything else left-aligned."""
         lines = [[str(name) for name in self.columns], *([_shown(cell) for cell in row] for row in self.rows)]
         widths = [max(len(line[at]) for line in lines) for at in range(len(self.columns))]
         right = [
@@ -68,7 +68,7 @@ def version(*command: str) -> str:
 
 
 def machine() -> dict[str, Cell]:
-    """What the figures depend on."""
+    """Return the hardware, software versions and load average that affect the results."""
     model = ""
     with open("/proc/cpuinfo", encoding="utf-8") as file:
         for line in file:

@@ -13,7 +13,7 @@ RUNTIME = ("containerd", "containerd-shim", "runc", "crun", "ctr", "pause")
 
 @dataclass(frozen=True)
 class Usage:
-    """One process: `cpu_s` since it began, its ended children's included."""
+    """The resource usage of one process. `cpu_s` counts from its start and includes its exited children."""
 
     pid: int
     parent: int
@@ -27,7 +27,7 @@ class Usage:
 
 
 def read(pid: int, *, memory: bool = False) -> Usage | None:
-    """None when it is gone."""
+    """Return a process's resource usage, or None if it has exited."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
             text = file.read().decode(errors="replace")
@@ -49,7 +49,7 @@ def _pss(pid: int) -> int:
 
 
 def tree(root: int, *, memory: bool = False) -> dict[int, Usage]:
-    """A process and all below it, by pid."""
+    """Return the resource usage of a process and all its descendants, by PID."""
     found = {}
     children: dict[int, list[int]] = {}
     for name in os.listdir("/proc"):

@@ -1,4 +1,4 @@
-"""AWS' API: moto, behind a front that does what moto does not: it throttles, refuses, pages, and fails to launch."""
+"""A fake AWS API: moto, behind a proxy that adds throttling, access denial, pagination and launch failures."""
 
 from __future__ import annotations
 
@@ -68,9 +68,9 @@ class Aws:
         self.url = ""
         self.requests: list[str] = []
         self.launch_error = ""
-        """With one, a group that is raised gets no instances."""
+        """If set, a group that is scaled up gets no instances and reports this error."""
         self.is_slow = False
-        """It has not even tried yet."""
+        """If true, no failed launch is reported, as if AWS had not tried yet."""
         self.noticed: set[str] = set()
         self._refusal: tuple[int, str, str] | None = None
         self._activities: list[tuple[str, str, str]] = []
@@ -111,7 +111,7 @@ class Aws:
         return self._backend().autoscaling_groups[name].desired_capacity
 
     def machines(self) -> list[str]:
-        """Those that cost money."""
+        """Return the IDs of the running instances."""
         found = self.ec2.describe_instances(Filters=[{"Name": "instance-state-name", "Values": ["running"]}])
         return [item["InstanceId"] for made in found["Reservations"] for item in made["Instances"]]
 
@@ -149,7 +149,7 @@ class Aws:
         )
 
     def forget(self) -> None:
-        """moto's state is the process's. A whole new EC2 would take a second."""
+        """Reset moto's process-wide state. EC2 is only partly cleared, because recreating it takes a second."""
         self._backend().reset()
         ec2 = self._backend().ec2_backend
         for kept in (
@@ -206,7 +206,7 @@ class Aws:
         return autoscaling_backends[DEFAULT_ACCOUNT_ID][REGION]
 
     def metadata(self, instance: str) -> Handler:
-        """IMDSv2, as that instance sees it."""
+        """Return a handler that serves IMDSv2 for an instance."""
 
         def answer(request: Request) -> Response:
             if (request.method, request.path) == ("PUT", "/latest/api/token"):

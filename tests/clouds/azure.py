@@ -1,6 +1,6 @@
-"""Azure's Resource Manager as far as scale sets go, with its token and metadata servers.
+"""A fake of Azure Resource Manager's scale set API, with token and metadata servers.
 
-Its library insists on TLS.
+It serves TLS because the Azure SDK requires it.
 """
 
 from __future__ import annotations
@@ -52,9 +52,9 @@ class Azure:
         """By set, by name."""
         self.noticed: set[str] = set()
         self.launch_error = ""
-        """Machines are made, and have failed with it."""
+        """If set, VMs are created in the Failed state with this error code."""
         self.operation_error = ""
-        """No machine is made, and the operation ends with it."""
+        """If set, no VM is created and the operation fails with this error code."""
         self._is_over_quota = False
         self._refusal: Response | None = None
         self._numbers = itertools.count()
@@ -76,7 +76,7 @@ class Azure:
     def add(
         self, name: str, size: int = 0, tags: dict[str, str] = OURS, kind: str = "Standard_D2s_v5", **more: Any
     ) -> None:
-        """`more`: its properties."""
+        """Add a scale set, with `more` as additional properties."""
         profile = {"storageProfile": {"osDisk": {"diskSizeGB": 50}}, "priority": more.pop("priority", "Regular")}
         self.sets[name.lower()] = {
             "name": name,

@@ -1,4 +1,4 @@
-"""Compute Engine's REST API as far as managed instance groups go, with Google's token and metadata servers."""
+"""A fake of Compute Engine's managed instance group API, with token and metadata servers."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class Gce:
     # ---- what its user does
 
     def add(self, name: str, size: int = 0, kube_env: str = "", kind: str = "e2-standard-2", **more: Any) -> None:
-        """`more`: fields of the group."""
+        """Add a managed instance group, with `more` as additional fields."""
         self.templates[name] = {
             "machineType": kind,
             "disks": [{"boot": True, "initializeParams": {"diskSizeGb": "50"}}],

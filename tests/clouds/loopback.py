@@ -1,4 +1,4 @@
-"""Servers on loopback for the clouds' own libraries, and what keeps these from asking anybody else."""
+"""Loopback HTTP servers for the cloud SDKs, and the environment that stops the SDKs from contacting anything else."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ Handler = Callable[[Request], Any]
 
 @contextlib.contextmanager
 def served(handler: Handler, namespace: str = "", tls: ssl.SSLContext | None = None, port: int = 0) -> Iterator[str]:
-    """Gives the URL. `namespace`: the path of the network on whose loopback it listens."""
+    """Serve `handler` on loopback and yield its URL. `namespace` is the path of a network namespace to listen in."""
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
     with netns.within(namespace) if namespace else contextlib.nullcontext():
         server = make_server("127.0.0.1", port, Request.application(handler), threaded=True, ssl_context=tls)
@@ -48,6 +48,6 @@ def as_json(body: Any, status: int = 200, **headers: str) -> Response:
 
 
 def page(items: list[Any], token: str | None, size: int = 2) -> tuple[list[Any], str]:
-    """With the token of the next page, if there is one."""
+    """Return one page of items and the next page's token, which is empty after the last page."""
     at = int(token or 0)
     return items[at : at + size], str(at + size) if at + size < len(items) else ""

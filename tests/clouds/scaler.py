@@ -19,7 +19,7 @@ DISCOVERY = {"aws": aws.DISCOVERY, "gce": gce.DISCOVERY, "azure": azure.DISCOVER
 
 
 class Scaler:
-    """Groups are called as the test made them, without a zone."""
+    """A synchronous wrapper around a cloud provider. Group names are given without a zone prefix."""
 
     def __init__(self, cloud: Any, folder: Path, **flags: Any) -> None:
         name = type(cloud).__name__.lower()

@@ -1,6 +1,7 @@
-"""`python -m tests.history 7` plays a seed, `7-99` many, as root. What members say stays where a failure is named.
+"""Runs etcd fault injection as root: `python -m tests.history 7` for one seed, `7-99` for many.
 
-The order of faults is the seed's; when exactly each hits is not, so a failure may take several tries to come again.
+A failed seed's member logs are kept in the directory that is printed. The seed fixes the order of faults but not
+their timing, so a failure may take several attempts to reproduce.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Members of a `Group` come and go as their operator has it: each change is asked for again until it is done.
+"""Changes the membership of a `Group` as an administrator would, retrying each request until it takes effect.
 
-Each gives whether it was what its name says, as the store itself and the processes have shown.
+Each change returns whether etcd and its processes confirmed that it happened as intended.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from tests.history.group import FOUNDERS, LOST_DISK, NAMES, PEER_PORT, Group, Me
 PAUSE_S = 0.2
 CALL_S = 10.0
 KNOWS_NOBODY = "if none of those is left, replace"
-"""What a member says that is called by others than those whom it knows."""
+"""Part of the message that a member logs when only unknown peers contact it."""
 
 
 class Operator:
@@ -33,17 +33,17 @@ class Operator:
             "moved": self._move,
         }
         self.leaving: set[str] = set()
-        """Whose processes are none of the faults' business."""
+        """The members being replaced, which faults must leave alone."""
 
     def fits(self, kind: str) -> bool:
-        """Three to five members, so that one may always fail."""
+        """Return whether a change keeps the cluster at three to five members, so that one may always fail."""
         count = len(self._group.members)
         if "added" in kind:
             return count < len(NAMES)
         return count > len(FOUNDERS) or "removed" not in kind
 
     async def members(self) -> dict[str, pb.Member]:
-        """By name, as a majority knows them."""
+        """Return the members by name, from a linearizable read."""
         while True:
             name = self._random.choice(list(self._group.members))
             with contextlib.suppress(RpcError):
@@ -57,7 +57,9 @@ class Operator:
         method: str,
         request: pb.MemberAddRequest | pb.MemberRemoveRequest | pb.MemberPromoteRequest | pb.MemberUpdateRequest,
     ) -> None:
-        """Whether it was done is seen by `members`: an answer may be lost, and what is refused now is taken later."""
+        """Send a membership request, ignoring errors. Check `members` for the result: a response may be lost, and a
+        rejected request may succeed later.
+        """
         name = self._random.choice(list(self._group.members))
         with contextlib.suppress(RpcError):
             await self._group.ask(name, f"Cluster/{method}", request, pb.MemberListResponse, CALL_S)
@@ -91,12 +93,12 @@ class Operator:
         return True
 
     async def _remove_leader(self) -> bool:
-        """It may have lost its office before it was asked."""
+        """Remove the leader. Return False if it had already lost leadership."""
         leader = await self._group.leader()
         return "transferring leadership before" in await self._take_out(leader)
 
     async def _take_out(self, name: str) -> str:
-        """It ends by itself, as one that knows that it was removed; gives what it said since it was to go."""
+        """Remove a member, wait for it to exit by itself, and return what it logged meanwhile."""
         member, begun = self._group.members[name], self._group.log(name).stat().st_size
         await self._forget(name)
         while not member.ends or member.ends[-1]:
@@ -110,8 +112,11 @@ class Operator:
             await self._ask("MemberRemove", pb.MemberRemoveRequest(ID=member.ID))
 
     async def _replace(self) -> bool:
-        """With an empty folder it is refused, or knows nobody if all that its flags name have gone; a new member gets
-        its name and address."""
+        """Replace a member whose disk is lost with a new member of the same name and address.
+
+        First restart it with an empty directory: it must be rejected, or know no peer if all those in its flags have
+        left.
+        """
         name = self._random.choice(list(self._group.members))
         old = self._group.members[name]
         self.leaving.add(name)
@@ -143,5 +148,5 @@ class Operator:
 
 
 def _name(member: pb.Member) -> str:
-    """By its address, as one that has not started has no name."""
+    """Derive a member's name from its address, because a member that has not started has no name."""
     return NAMES[int(member.peerURLs[0].rpartition(":")[0].rpartition(".")[2]) - 1]

@@ -1,7 +1,8 @@
-"""Judges a history of the store: every operation took effect at one moment between its request and its answer.
+"""Checks that an etcd history is strictly serializable across all keys.
 
-That is strict serializability of all keys together. A search for an order would take for ever on long histories; the
-store names the order itself, by revisions, and each rule below holds only if that order explains all that was seen.
+Every operation must take effect at one instant between its request and its response. Searching for a valid order is
+too slow on long histories, so the checks use the order given by etcd's revisions and verify that it explains every
+observation.
 """
 
 from __future__ import annotations
@@ -16,11 +17,11 @@ from tests.history.model import Event, History, Operation
 Log = Mapping[int, Mapping[str, str | None]]
 """The changes of each revision."""
 MOST = 20
-"""Problems that are told of one kind."""
+"""The maximum number of violations that one check reports."""
 
 
 def problems(history: History) -> list[str]:
-    """What cannot be; nothing for a history that is well."""
+    """Return the consistency violations in a history, or an empty list if it is valid."""
     log, found = _merged(history.watches)
     found += _watch_problems(history, log)
     for check in (_writes, _reads, _order):
@@ -58,7 +59,7 @@ def _watch_problems(history: History, log: Log) -> Iterator[str]:
 
 
 def _writes(operations: list[Operation], log: Log) -> Iterator[str]:
-    """What was acknowledged is there, and nothing that nobody wrote."""
+    """Check that every acknowledged write is in the log, and that the log holds only what clients wrote."""
     places = {value: revision for revision, changes in log.items() for value in changes.values() if value is not None}
     written = {value for operation in operations if operation.kind == "write" for value in operation.values.values()}
     for operation in operations:
@@ -84,7 +85,7 @@ def _writes(operations: list[Operation], log: Log) -> Iterator[str]:
 
 
 def _reads(operations: list[Operation], log: Log) -> Iterator[str]:
-    """A read shows its revision's state, and a condition was asked of the state before."""
+    """Check that reads match the state at their revision, and conditional writes the state just before theirs."""
     by_key: defaultdict[str, list[tuple[int, str | None]]] = defaultdict(list)
     for revision in sorted(log):
         for key, value in log[revision].items():
@@ -112,7 +113,7 @@ def _reads(operations: list[Operation], log: Log) -> Iterator[str]:
 
 
 def _order(operations: list[Operation], log: Log) -> Iterator[str]:
-    """What began after another operation had ended comes after it."""
+    """Check that an operation that began after another had finished is ordered after it."""
     places = {value: revision for revision, changes in log.items() for value in changes.values() if value is not None}
     ended = sorted((operation for operation in operations if operation.done), key=lambda one: one.done)
     newest, position = 0, 0

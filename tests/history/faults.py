@@ -1,4 +1,6 @@
-"""What a `Group` suffers. Each fault gives whether it was seen to act, and is healed when it returns."""
+"""Injects faults into a `Group`. Each fault returns whether it had a visible effect, and is healed before it
+returns.
+"""
 
 from __future__ import annotations
 
@@ -22,10 +24,10 @@ from tests import processes
 from tests.history.group import CLIENT_PORT, LOST_DISK, Group, Member
 
 LONGEST_S = 2.0
-"""Of a fault, once it was seen."""
+"""How long a fault lasts at most, once its effect has been observed."""
 PATIENCE_S = 20.0
 POWER_CUTS = 3
-"""Tries: on a busy machine there may be nothing to lose."""
+"""Several attempts are allowed because a busy machine may have no unsynced data to lose."""
 SLOW_S = 0.05
 DAY_S = 86400.0
 DISK_FULL = {1, 4}
@@ -33,7 +35,7 @@ DISK_FULL = {1, 4}
 
 
 class Faults:
-    """`leaving` are those whom nothing is to happen to."""
+    """Injects faults into any member except those in `leaving`."""
 
     def __init__(self, group: Group, random: Random, leaving: set[str]) -> None:
         self._group = group
@@ -56,7 +58,7 @@ class Faults:
         return [member for name, member in self._group.members.items() if name not in self._leaving]
 
     async def _victim(self) -> str:
-        """Mostly who leads."""
+        """Pick the member to disrupt, usually the leader."""
         there = [member.name for member in self._there()]
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(PATIENCE_S):
@@ -76,7 +78,7 @@ class Faults:
         return member.ends[-1] == -signal.SIGKILL
 
     async def _power_cut(self) -> bool:
-        """In the midst of syncs, so that there is something to lose."""
+        """Cut power to all members during slow syncs, so that there is unsynced data to lose."""
         group = self._group
 
         async def all_serve() -> bool:
@@ -117,7 +119,7 @@ class Faults:
         return True
 
     async def _cut(self, *, hears: bool, is_heard: bool) -> bool:
-        """From all others, in one direction or both."""
+        """Partition one member from all others, in one direction or both."""
         group, name = self._group, await self._victim()
         others = tuple(other for other in group.members if other != name)
         deaf = {} if hears else {name: others}
@@ -132,7 +134,7 @@ class Faults:
                 group.lan.deafen(one, ())
 
     async def _disk_full(self) -> bool:
-        """Its member tells the others, who refuse writes, or ends."""
+        """Fill a member's disk. The member must raise an alarm that blocks writes, or exit."""
         member = self._group.members[await self._victim()]
         member.codes |= DISK_FULL
         ended = len(member.ends)
@@ -151,7 +153,7 @@ class Faults:
         return not await self._is_alarmed()
 
     async def _within(self, check: Callable[[], Awaitable[bool]]) -> bool:
-        """Whether it came to be; what cannot be asked now is asked again."""
+        """Poll `check`, retrying on errors, and return whether it became true in time."""
         deadline_s = time.monotonic() + PATIENCE_S
         while time.monotonic() < deadline_s:
             with contextlib.suppress(RpcError, HttpError):
@@ -161,7 +163,7 @@ class Faults:
         return False
 
     async def _disk_slow(self) -> bool:
-        """As its own figures say."""
+        """Slow a member's fsyncs, and confirm the effect in its metrics."""
         name = await self._victim()
 
         async def slow_syncs() -> int:
@@ -188,7 +190,7 @@ class Faults:
         return is_seen
 
     async def _clock_wrong(self) -> bool:
-        """A day early or late, while the member begins to lead; its log has that day's date."""
+        """Skew a member's clock by a day, make it the leader, and confirm the wrong date in its log."""
         group, leader = self._group, await self._group.leader()
         others = [name for name in group.members if name not in (leader, *self._leaving)]
         if not others:
@@ -210,7 +212,7 @@ class Faults:
         return is_seen
 
     async def _runs_twice(self) -> bool:
-        """The copy ends, as it cannot show what the others have seen of the member since."""
+        """Start an outdated copy of a member, which must exit because its peers have seen newer state."""
         member = self._group.members[await self._victim()]
         copy = self._group.copy(member)
         if copy is None:

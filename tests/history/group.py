@@ -1,6 +1,6 @@
-"""A store of real processes, each in a network namespace of its own, and the keeper who starts them again.
+"""Runs an etcd cluster as real processes, each in its own network namespace, and restarts those that exit.
 
-The namespaces, certificates and disks are this group's alone, so whatever is broken there is nobody else's.
+The namespaces, certificates and disks are private to the cluster, so faults affect nothing else.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ NAMES = ("m1", "m2", "m3", "m4", "m5")
 """Who may be a member; there are addresses for so many."""
 FOUNDERS = NAMES[:3]
 ELSEWHERE = "elsewhere"
-"""A sixth place, for who runs twice."""
+"""A sixth host, for running a second copy of a member."""
 PLACES = (*NAMES, ELSEWHERE)
 CLIENT_PORT, PEER_PORT = 2379, 2380
 SMALL = ("--segment-bytes=200000", "--snapshot-bytes=50000", "--retain-bytes=20000", "--recent-bytes=20000")
-"""So that half a minute has several snapshots, and who was away gets one."""
+"""Small limits, so that a 30 s run takes several snapshots and a lagging member receives one."""
 READ = pb.RangeRequest(key=b"any").SerializeToString()
 JOINING_S = 30.0
 LOST_DISK = 5
@@ -56,29 +56,30 @@ def wrong():
 time.time = wrong
 time.time_ns = lambda: int(wrong() * 1e9)
 """
-"""What a member's Python begins with. All of it has the wall clock that the file of its faults says, not only the
-store's own code, which asks for none; and half a minute has many marks of folders."""
+"""Startup code for each member. It makes the whole process, not only etcd's own code, see the clock skew from its
+fault file, and renews the data directory's marks often enough for a short run.
+"""
 
 
 @dataclass
 class Member:
-    """One process after the other."""
+    """An etcd member, across restarts of its process."""
 
     name: str
     place: str = ""
-    """Where it has its address and folder: that of its name."""
+    """The host that provides the member's address and directory. Defaults to the member's name."""
     port: int = PEER_PORT
     cluster: tuple[str, ...] = FOUNDERS
-    """Whom it is told of when it starts."""
+    """The members listed in its --initial-cluster flag."""
     process: subprocess.Popen[bytes] | None = None
     holds: int = 0
-    """How many want it to stay dead."""
+    """The number of faults that are keeping the member stopped."""
     codes: set[int] = field(default_factory=lambda: {-signal.SIGKILL})
-    """With which it may end, to be started again."""
+    """The expected exit codes, after which the member is restarted."""
     ends: list[int] = field(default_factory=list)
-    """With which it did."""
+    """The exit codes of its earlier processes."""
     log_begins: int = 0
-    """Of the process that runs."""
+    """The offset in the log file at which the current process started."""
 
     @property
     def address(self) -> str:
@@ -86,14 +87,14 @@ class Member:
 
 
 class Group:
-    """See the module. `folder` gets all that it writes."""
+    """A supervised etcd cluster that writes all its files under `folder`."""
 
     def __init__(self, folder: Path, plant: str = "") -> None:
-        """`plant` is Python that every member begins with."""
+        """Create the cluster. `plant` is Python code that each member runs at startup."""
         self.folder = folder
         self._plant = plant
         self.members: dict[str, Member] = {}
-        """Who is to run."""
+        """The members that should be running."""
         self.lan = Lan(PLACES)
         self._authority = Authority.create("history", real_host())
         (folder / "ca.crt").write_bytes(self._authority.certificate)
@@ -152,13 +153,13 @@ class Group:
         return self.folder / name
 
     def begin(self, member: Member) -> None:
-        """From now on this one is kept running."""
+        """Start a member and keep restarting it from now on."""
         self._issue(member.name, member.address)
         self.members[member.name] = member
         self.start(member)
 
     def start(self, member: Member) -> None:
-        """Once."""
+        """Start a member's process once."""
         name, place, folder = member.name, member.place or member.name, self.folder
         fault_controls.ensure(self.controls(place))
         site = folder / f"{place}.site"
@@ -180,7 +181,9 @@ class Group:
             member.process = subprocess.Popen(line, cwd=ROOT, env=environment, stdout=log, stderr=log)
 
     def copy(self, member: Member) -> Member | None:
-        """Another of the same name `ELSEWHERE`, with the folder as it is now; None while it is dead."""
+        """Copy a member's data to `ELSEWHERE` and return a member of the same name there, or None if it is not
+        serving.
+        """
         if member.process is None or not self.has_served(member):
             return None
         self.empty(ELSEWHERE)
@@ -192,21 +195,21 @@ class Group:
         return Member(member.name, ELSEWHERE, cluster=member.cluster)
 
     def peer(self, name: str, member: Member) -> str:
-        """Where others reach one of them."""
+        """Return the peer address of the member `name`, for use in the flags of `member`."""
         found = member if name == member.name else self.members.get(name, Member(name))
         return f"{found.address}:{found.port}"
 
     def shadow(self, name: str) -> Path:
-        """What would be left of its disk after a power cut."""
+        """Return the directory that holds only a member's synced data, as after a power failure."""
         return self.folder / f"{name}.synced"
 
     def empty(self, place: str) -> None:
-        """Its disk is a new one."""
+        """Delete a host's data, as if its disk were replaced."""
         for folder in (self.data(place), self.shadow(place)):
             shutil.rmtree(folder, ignore_errors=True)
 
     async def _keep(self) -> None:
-        """Start again who died, as a supervisor does. Raises AssertionError for one that does not trust its data."""
+        """Restart members that have exited. Raise AssertionError on an unexpected exit code, as for corrupt data."""
         while True:
             for member in list(self.members.values()):
                 code = member.process.poll() if member.process is not None else None
@@ -224,9 +227,10 @@ class Group:
             await asyncio.sleep(0.05)
 
     async def kill(self, *names: str, power: bool = False) -> bool:
-        """kill -9, all at once; they stay dead. With `power`, their disks lose what was not synced: was there any?
+        """Kill the members at once with SIGKILL and keep them stopped, skipping any that have already left.
 
-        Who has just gone by itself is passed over."""
+        With `power`, also discard their unsynced data. Return whether any data was lost.
+        """
         dead = [self.members[name] for name in names if name in self.members]
         processes = [member.process for member in dead if member.process is not None]
         # Of one that is just starting, the copy of what is synced is not whole yet.
@@ -254,7 +258,7 @@ class Group:
         return kept != had
 
     def has_served(self, member: Member) -> bool:
-        """Since its process was started."""
+        """Return whether the member's current process has started serving."""
         return b"serving name=" in self.log(member.name).read_bytes()[member.log_begins :]
 
     def revive(self, *names: str) -> None:
@@ -265,7 +269,7 @@ class Group:
     # What members say
 
     async def ask(self, name: str, method: str, request: Message, answer: type[M], timeout_s: float = 2.0) -> M:
-        """Raises RpcError."""
+        """Call a gRPC method on a member and return the response. Raise RpcError on failure."""
         data = await self.channels[name].unary(
             f"/etcdserverpb.{method}", request.SerializeToString(), timeout_s=timeout_s
         )
@@ -276,7 +280,7 @@ class Group:
         await wait_ready(self.channels[name], "/etcdserverpb.KV/Range", READ, timeout_s=JOINING_S)
 
     async def leader(self) -> str:
-        """Who leads, as it says itself; waits until somebody does."""
+        """Wait until a member reports that it is the leader, and return its name."""
         while True:
             for name in list(self.members):
                 with contextlib.suppress(RpcError):

@@ -1,4 +1,4 @@
-"""A network for one test: places in namespaces of their own on a bridge, and cuts between them, one-way too."""
+"""A private test network: hosts in their own namespaces on a bridge, with one-way or two-way partitions."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Lan:
         self._prefix = f"history-{RealRng().token(3).hex()}"
 
     def path(self, place: str) -> str:
-        """Of a place's namespace."""
+        """Return the path of a host's network namespace."""
         return f"{netns.FOLDER}/{self._space(place)}"
 
     def _space(self, place: str) -> str:
@@ -31,7 +31,7 @@ class Lan:
 
     @contextlib.contextmanager
     def made(self) -> Iterator[None]:
-        """It is there meanwhile, and this thread in the midst of it."""
+        """Create the network for the duration of the block, and move this thread into the bridge's namespace."""
         lan, spaces = self._space("lan"), [self._space(place) for place in ("lan", *self._places)]
         try:
             netns.batch(f"netns add {space}" for space in spaces)
@@ -49,7 +49,7 @@ class Lan:
             netns.batch((f"netns del {space}" for space in spaces), force=True)
 
     def deafen(self, place: str, to: Sequence[str]) -> None:
-        """It hears nothing of these any more; of nobody: it hears all again."""
+        """Drop all packets that reach `place` from the hosts in `to`. An empty list heals the partition."""
         rules = ["table inet cuts", "delete table inet cuts"]
         if to:
             sources = ", ".join(address(self._places, other) for other in to)

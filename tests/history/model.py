@@ -13,14 +13,13 @@ class Operation(msgspec.Struct, omit_defaults=True):
     kind: Literal["write", "read", "stale-read"]
     begun: int
     done: int = 0
-    """0: no answer came, and nobody knows whether it was done."""
+    """When the response arrived, or 0 if none did and the outcome is unknown."""
     revision: int = 0
-    """The store's when it answered; of a write its own."""
+    """The revision in the response header. For a write, this is the write's own revision."""
     values: dict[str, str | None] = {}
     """What was written or read by key; None: deleted, or not there. No value is written twice."""
     modified: dict[str, int] = {}
-    """Of reads: the revision in which each key that is there got its value. Of conditional writes: the one they ask
-    for."""
+    """For reads, the mod revision of each key found. For conditional writes, the expected mod revision."""
 
 
 class Event(msgspec.Struct, array_like=True):

@@ -1,4 +1,4 @@
-"""Plays a seed: clients of a real store at work, while its members change and suffer every kind of fault."""
+"""Runs one seed: clients use a real etcd cluster during membership changes and every kind of fault."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from tests.history.recorder import Recorder
 
 CLIENTS = 9
 TRIES = 4
-"""Of a fault that was not seen to act: it may have hit who was just going."""
+"""A fault with no visible effect is retried, because it may have hit a member that was leaving."""
 STEP_S = 120.0
 """A change of members takes this at most, whatever befalls them."""
 
 
 class Outcome(msgspec.Struct):
-    """What was judged."""
+    """The result of running and checking one seed."""
 
     problems: list[str]
     played: list[str]
@@ -47,16 +47,17 @@ class Outcome(msgspec.Struct):
 
 
 def play(seed: int, folder: Path, rounds: int = 1, plant: str = "") -> Outcome:
-    """In each round every fault and every change once, in an order of the seed's.
+    """Run every fault and membership change once per round, in an order chosen by the seed.
 
-    `plant` is Python that every member begins with. Raises AssertionError when a fault does nothing, or a member
-    trusts its data no more; TimeoutError."""
+    `plant` is Python code that each member runs at startup. Raise AssertionError if a fault has no effect or a member
+    rejects its own data, and TimeoutError if a step takes too long.
+    """
     group = Group(folder, plant)
     return group.play(lambda: _play(group, Random(seed), rounds))
 
 
 class Played:
-    """What was done, with its time."""
+    """A timestamped log of the faults and membership changes applied."""
 
     def __init__(self) -> None:
         self.begun_s = asyncio.get_running_loop().time()
@@ -121,7 +122,7 @@ async def _suffer(faults: Faults, random: Random, kinds: list[str], played: Play
 
 
 async def _differences(group: Group, revision: int) -> list[str]:
-    """Between what the members hold."""
+    """Compare the members' data hashes at a revision, and report any difference."""
     hashes = {}
     for name in list(group.members):
         await group.joins(name)

@@ -1,7 +1,7 @@
-"""Clients that read, write and watch a store, and write down what they saw: a `model.History`.
+"""Clients that read, write and watch etcd and record their observations as a `model.History`.
 
-Every client has a member of its own that it asks first, so that what one member says is held against what the others
-do. Times are the event loop's, so that a simulated store can be judged as well.
+Each client prefers a different member, so that the members' responses are checked against each other. Times come from
+the event loop, so a simulated etcd can be checked too.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class Recorder:
         self.watches: list[list[Event]] = []
 
     async def run(self, clients: int) -> History:
-        """Until `stop`."""
+        """Run the clients until `stop` is called, and return the recorded history."""
         tasks = [asyncio.create_task(self._client(number)) for number in range(clients)]
         watching = []
         for number in range(len(self._channels)):
@@ -95,7 +95,9 @@ class Recorder:
             await asyncio.sleep(self._random.random() * 2 * PAUSE_S)
 
     async def _write(self, channel: Channel, keys: Sequence[str], *, conditional: bool) -> None:
-        """New values; `conditional`: if the first key is as it was last seen, which is deleted now and then."""
+        """Write new values to the keys. If `conditional`, require the first key to be as last seen, and sometimes
+        delete it.
+        """
         values: dict[str, str | None] = {key: str(next(self._numbers)) for key in keys}
         request = pb.TxnRequest()
         asked: dict[str, int] = {}
@@ -150,7 +152,7 @@ class Recorder:
         self._seen |= {key: operation.modified.get(key, 0) for key in keys}
 
     async def _watch(self, number: int, events: list[Event]) -> None:
-        """From one member to the next when a stream ends; until cancelled."""
+        """Record watch events until cancelled, moving to the next member whenever the stream ends."""
         for current in itertools.count(number):
             start = events[-1].revision + 1 if events else 1
             request = pb.WatchRequest(
@@ -184,7 +186,7 @@ class Recorder:
                     )
                     self.compactions += 1
                 except RpcError:
-                    """Of a member that is away, or compacted so far before."""
+                    """The member is down, or this revision was already compacted."""
 
 
 def _now_ns() -> int:

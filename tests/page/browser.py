@@ -1,4 +1,4 @@
-"""The machine's Chromium, driven by Playwright, and what every test of the page asks of it."""
+"""Helpers for testing the web UI in the local Chromium with Playwright."""
 
 from __future__ import annotations
 
@@ -22,7 +22,9 @@ FLAGS = (
 
 @contextlib.contextmanager
 def chromium() -> Iterator[Browser]:
-    """Meanwhile Playwright's event loop counts as running in this thread, so `asyncio.run` is refused."""
+    """Launch Chromium for the block. `asyncio.run` fails inside it, because Playwright's event loop counts as
+    running.
+    """
     program = shutil.which("chromium") or shutil.which("chromium-browser")
     assert program, "no chromium on this machine: `argosy setup --tests` installs it"
     expect.set_options(timeout=TIMEOUT_MS)
@@ -33,7 +35,9 @@ def chromium() -> Iterator[Browser]:
 
 @contextlib.contextmanager
 def opened(browser: Browser, url: str, width: int = 2000, height: int = 900, **options: object) -> Iterator[Page]:
-    """Fails at its end if the console had anything, the page asked anybody but its server, or it is too wide."""
+    """Open a page for the block. Fail afterwards if it logged to the console, requested another URL or is too
+    wide.
+    """
     with browser.new_context(viewport={"width": width, "height": height}, **options) as context:
         page, complaints = context.new_page(), []
         own = (url.partition("#")[0], "blob:", "data:")
@@ -51,7 +55,7 @@ def opened(browser: Browser, url: str, width: int = 2000, height: int = 900, **o
 
 @contextlib.contextmanager
 def argosy_ui(*arguments: str) -> Iterator[str]:
-    """The address that `argosy ui` prints; it has to end in order."""
+    """Run `argosy ui` and yield its URL, then assert that it exits cleanly."""
     line = [sys.executable, "-m", "argosy.cli", "ui", "--no-browser", *arguments]
     with subprocess.Popen(line, stdout=subprocess.PIPE, text=True) as process:
         try:
@@ -83,7 +87,7 @@ def view(page: Page, name: str) -> Locator:
 
 
 def side(page: Page) -> Locator:
-    """What is the left pane on a wide page and the first view on a narrow one."""
+    """Return the side pane: the left pane on a wide page, or the first view on a narrow one."""
     if page.viewport_size["width"] >= 900:
         return page.get_by_role("complementary", name="What happened")
     return view(page, re.compile("Cause|Not ready"))

@@ -29,7 +29,7 @@ CRASHING = {
 
 
 class Run:
-    """Times are seconds since its beginning, and have to be given in order."""
+    """Builds a recording by hand. Times are seconds since its start and must be given in order."""
 
     def __init__(self, title: str = "a run") -> None:
         self.lines: list[dict] = []
@@ -40,7 +40,9 @@ class Run:
         self.lines.append({"type": type_, "t": BEGAN + t, **fields})
 
     def create(self, t: float, kind: str, name: str, by: str = "me", *, owner: str = "", **fields: object) -> str:
-        """Its key. At 0 it was there before. What is no built-in kind is one of example.com."""
+        """Record an object's creation and return its key. At time 0 it already existed. Unknown kinds go in
+        example.com.
+        """
         known = next((each for each in KINDS.all if each.kind == kind), None)
         group, plural = (known.group, known.plural) if known else ("example.com", f"{kind.lower()}s")
         space = {} if known and not known.namespaced else {"namespace": "default"}

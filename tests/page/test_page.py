@@ -1,4 +1,4 @@
-"""The page in Chromium, on recordings written by hand; tests/e2e/faults/test_page.py has real ones."""
+"""Tests the web UI in Chromium on handwritten recordings. tests/e2e/faults/test_page.py uses real ones."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The console blocks of a page: commands with what they print, read from the page and written back into it."""
+"""Parses the console blocks of a documentation page into commands and outputs, and writes outputs back."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ FENCE = re.compile(r"```console( kubectl 1\.(?P<kubectl>\d+))?")
 CUT = "…"
 """Alone on its line, where a long output is cut."""
 NEWEST = 1000
-"""A kubectl that knows every block."""
+"""A kubectl minor version high enough to run every block."""
 
 
 @dataclass(frozen=True)
@@ -26,13 +26,13 @@ class Step:
 
     @property
     def is_draft(self) -> bool:
-        """Whether what it shows is not an output yet: a pattern, a cut alone, or nothing."""
+        """Whether the expected output is still a placeholder: a pattern, a lone ellipsis or nothing."""
         lines = [line.strip() for line in self.shown if line.strip() not in ("", CUT)]
         return not lines or any(CUT in line for line in lines)
 
 
 def steps(text: str, kubectl: int = NEWEST) -> Iterator[Step]:
-    """The commands of a page's console blocks that kubectl 1.`kubectl` knows."""
+    """Yield the commands of a page's console blocks, skipping blocks that need a newer kubectl than 1.`kubectl`."""
     inside, number, command = False, 0, ""
     shown: list[str] = []
     for index, line in enumerate(text.split("\n"), start=1):
@@ -52,7 +52,7 @@ def steps(text: str, kubectl: int = NEWEST) -> Iterator[Step]:
 
 
 def pasted(text: str, outputs: Mapping[Step, Sequence[str]]) -> str:
-    """The page with these outputs in the place of what their steps showed."""
+    """Return the page's text with the given steps' outputs replaced."""
     lines = text.split("\n")
     for step in sorted(outputs, key=lambda step: step.line, reverse=True):
         lines[step.shown_at : step.shown_at + len(step.shown)] = outputs[step]

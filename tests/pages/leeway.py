@@ -1,7 +1,7 @@
-"""Where a page's output differs from run to run in ways that `outputs.py` does not know.
+"""Per-page patterns for output that varies between runs, in addition to the general ones in `outputs.py`.
 
-Each expression is looked for in the lines that the page shows. Its groups may be any text; a line in which one
-without groups is found need not be printed at all.
+Each pattern is searched for in the page's expected lines. Its groups may be any text. A line that matches a pattern
+without groups is optional.
 """
 
 _APPLIED = r"^\S+/web (created)$"

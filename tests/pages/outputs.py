@@ -1,7 +1,7 @@
-"""Whether a command printed what a page shows, but for what differs from one run to the next.
+"""Checks that a command printed what a documentation page shows, ignoring what varies between runs.
 
-Each line of the page becomes an expression for a whole line, in which all is literal but the spans that `_varying`
-finds. The page decides what varies, never the output: `10Mi` on the page is held, whatever is printed.
+Each expected line becomes a regular expression that is literal except for the spans that `_varying` finds. Only the
+page decides what may vary: `10Mi` on the page must match exactly, whatever is printed.
 """
 
 from __future__ import annotations
@@ -110,7 +110,9 @@ def _varying(line: str, head: Sequence[re.Match[str]], command: str, leeway: Seq
 
 
 def _is_named(text: str, command: str) -> bool:
-    """What was asked for is held: `node-2`, and `2 s` after `--for 2s`."""
+    """Return whether the command itself names the text, which must then match exactly: `node-2`, or `2 s` after
+    `--for 2s`.
+    """
     return re.search(rf"(?<![\w.-]){re.escape(text.replace(' ', ''))}(?!\w)", command) is not None
 
 

@@ -1,4 +1,4 @@
-"""Types the console blocks of a page on a cluster, as its reader would."""
+"""Runs the console blocks of a documentation page against a cluster, as a reader would."""
 
 from __future__ import annotations
 
@@ -19,7 +19,9 @@ TIMEOUT_S = 90.0
 
 
 def environment(cluster: Cluster, folder: Path) -> dict[str, str]:
-    """Of whoever types: all programs mean this cluster, and `PWD`, in `folder`, has the examples."""
+    """Return the environment for a page's commands: all tools target this cluster, and `PWD`, under `folder`, has the
+    examples.
+    """
     tools, home = folder / "bin", folder / "home"
     tools.mkdir()
     for name, program in (
@@ -38,7 +40,7 @@ def environment(cluster: Cluster, folder: Path) -> dict[str, str]:
 
 
 def type_page(cluster: Cluster, typed: dict[str, str], page: Path) -> None:
-    """Raises AssertionError at the first command that does not do as the page says. PASTE=1 changes the page."""
+    """Run a page's commands and raise AssertionError at the first mismatch. With PASTE=1, fill in draft outputs."""
     text = page.read_text(encoding="utf-8")
     seen: dict[blocks.Step, list[str]] = {}
     try:
@@ -52,7 +54,7 @@ def type_page(cluster: Cluster, typed: dict[str, str], page: Path) -> None:
 
 
 def _type(cluster: Cluster, typed: dict[str, str], page: Path, step: blocks.Step) -> str:
-    """Until it prints what the page shows; gives that."""
+    """Repeat a command until it prints what the page shows, and return that output."""
     said: list[str] = []
 
     def once() -> bool:
@@ -74,7 +76,7 @@ def _type(cluster: Cluster, typed: dict[str, str], page: Path, step: blocks.Step
 
 
 def as_a_reader_sees(printed: str, cluster: str, folder: str) -> str:
-    """Whose cluster has the default name, and who types in root's home."""
+    """Rewrite output as if the cluster had the default name and the command ran in root's home directory."""
     name = rf"{re.escape(cluster)}\b"
     printed = re.sub(rf" --name[ =]{name}", "", printed.replace(folder, "/root"))
     return re.sub(rf"\b(?:argosy-)?{name}", "argosy", printed)

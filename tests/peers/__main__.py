@@ -1,13 +1,12 @@
-"""`python -m tests.peers OURS PEER`: the same requests to Argosy and to the real API server, and how answers differ.
+"""`python -m tests.peers OURS PEER` sends the same requests to Argosy and kube-apiserver and reports differences.
 
-Both are kubeconfig files whose user may do everything, of servers without controllers, which would write in between:
-`argosy up --nodes 0 --stores 1`, then `argosy chaos kill controllers-1 autoscaler-1 scheduler-1 --hold`, and no
-StorageClass on either.
+Both arguments are admin kubeconfigs. The servers must have no StorageClass and no controllers, which would interfere:
+run `argosy up --nodes 0 --stores 1`, then `argosy chaos kill controllers-1 autoscaler-1 scheduler-1 --hold`.
 
-Each case is one object's life: created, read, as a table, changed by each kind of patch, replaced, scaled, its status
-written, listed by selectors, deleted, now and then on trial. Prints
-every difference where it first appears, with the number of the case, which `--seed` replays, and a count of the rest.
-Exits with 1 when there is one. Not a part of `make test`: what is found becomes a unit test with the right value.
+Each case is one object's lifecycle: create, get, table, each kind of patch, replace, scale, status update, list by
+selectors and delete, sometimes as dry runs. Each difference is printed once with its case number, which `--seed`
+replays, and repeats are counted. Exits with 1 if there is any. This is not part of `make test`: findings become unit
+tests.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ SELECTORS = (
 async def life(
     comparison: Comparison, schemas: Schemas, paths: dict[tuple[str, str], str], seeds: list[Any], case: int
 ) -> None:
-    """One object's."""
+    """Take one random object through its lifecycle on both servers."""
     rng = random.Random(case)
     changes = Changes(schemas, rng)
     seed = rng.choice(seeds)
@@ -60,7 +59,7 @@ async def life(
 async def changes_of(
     comparison: Comparison, changes: Changes, obj: dict[str, Any], path: str, item: str, case: int
 ) -> None:
-    """Raises Parted."""
+    """Create, read, patch, list and delete an object on both servers. Raise `Parted` if their status codes differ."""
     rng, kind = changes.rng, obj["kind"]
     ask, query = comparison.ask, rng.choice(QUERIES)
     first = changes.apply(obj, rng.choice((0, 1, 1, 2, 3)))
@@ -89,7 +88,7 @@ async def changes_of(
 
 
 async def known(ours: Server, peer: Server) -> tuple[Schemas, dict[tuple[str, str], str]]:
-    """The schemas, and where each kind of the real one is created."""
+    """Return the OpenAPI schemas, and the creation path of each kind that upstream serves."""
     listed = (await ours.ask("GET", "/openapi/v3")).body["paths"]
     names = [name for name in listed if re.fullmatch(r"api/v1|apis/[^/]+/v[^/]+", name)]
     documents = [(await ours.ask("GET", listed[name]["serverRelativeURL"])).body for name in names]

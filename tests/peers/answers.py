@@ -1,4 +1,4 @@
-"""What two servers said, less what must differ between any two of them."""
+"""Compares two API servers' responses, ignoring what necessarily differs between servers."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from typing import Any
 
 OWN = frozenset(("uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "controller-uid"))
-"""Of each server, or of the moment."""
+"""Fields whose values depend on the server or the time."""
 GIVEN = frozenset(("clusterIP", "clusterIPs", "nodePort", "healthCheckNodePort"))
-"""Given out from ranges; that one was given is compared."""
+"""Fields allocated from a range. Only whether they are set is compared."""
 OWN_WORDS = frozenset(
     (
         *(("managedFields", "time"), ("columnDefinitions", "description")),
@@ -24,7 +24,7 @@ OF_CONTROLLERS = frozenset(
 )
 """They write the same by other means."""
 FORGOTTEN = "certificates.k8s.io/v1"
-"""Of whose objects upstream does not keep who wrote what."""
+"""The API version for whose objects upstream keeps no managedFields."""
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 """An annotation that upstream's tables lack, as they are made from internal objects."""
 OF_OPENSHIFT = {
@@ -38,7 +38,7 @@ of a pod tells are not compared either: it counts other lines."""
 BY_FLAG = "disallowed by cluster policy"
 """Privileged containers, unless the peer was started with --allow-privileged."""
 UNSUPPORTED = "not supported here"
-"""Argosy says of what it keeps but does not do."""
+"""Part of the warning that Argosy gives for fields that it stores but does not act on."""
 STRICT_MOMENT = 'cannot parse "Z" as ".000000"'
 """Argosy takes moments without fractions of a second where upstream wants six digits."""
 _UID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
@@ -159,7 +159,7 @@ class Difference:
 
 
 def compare(ours: Answer, theirs: Answer) -> list[Difference]:
-    """Of answers with different codes only that: all else differs by it."""
+    """Return the differences between two responses. If the status codes differ, report only that."""
     if STRICT_MOMENT in message(theirs) or (theirs.status == 500 and message(ours) == message(theirs)):
         return []  # the latter are a client's faults, which upstream takes for its own
     if ours.status != theirs.status:
@@ -180,7 +180,7 @@ def compare(ours: Answer, theirs: Answer) -> list[Difference]:
 
 
 def _forgive(body: dict[str, Any]) -> None:
-    """What Argosy says more, in place."""
+    """Remove, in place, the harmless extra fields that only Argosy returns."""
     if body.get("kind") == "Scale" and body["spec"] == {"replicas": 0}:
         body["spec"] = {}  # upstream leaves the number out, which clients take for none as well
     for item in body.get("items") or ():

@@ -1,4 +1,4 @@
-"""The two servers, and the comparison of what they say to the same request."""
+"""Sends the same request to Argosy and to kube-apiserver, and compares the responses."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ class Server:
 
 
 def load(context: ssl.SSLContext, user: dict[str, str]) -> None:
-    """ssl takes files only."""
+    """Load a kubeconfig user's client certificate through a temporary file, because `ssl` accepts only files."""
     import tempfile
 
     with tempfile.NamedTemporaryFile() as file:
@@ -87,9 +87,10 @@ class Comparison:
     async def ask(
         self, case: int | str, what: str, *request: Any, versions: dict[Server, str] | None = None, **more: Any
     ) -> Answer:
-        """What the peer said. Raises Parted when the status differs: from there on all would.
+        """Send a request to both servers, record differences and return upstream's response.
 
-        `versions` are the resourceVersions of the body for each server.
+        Raise `Parted` if the status codes differ, since all later responses would too. `versions` gives the body's
+        resourceVersion for each server.
         """
 
         def ask(server: Server) -> Awaitable[Answer]:
@@ -113,7 +114,7 @@ class Comparison:
         return theirs
 
     async def established(self, item: str) -> None:
-        """Until both have finished with the status of a definition."""
+        """Wait until both servers have established a CRD or rejected its names."""
         for server in (self.ours, self.peer):
             for _ in range(100):
                 crd = (await server.ask("GET", item)).body
@@ -125,11 +126,11 @@ class Comparison:
                 await asyncio.sleep(0.05)
 
     async def clear(self, item: str) -> None:
-        """So that a second run finds nothing of the first."""
+        """Delete an object from both servers, so that a later run starts clean."""
         for server in (self.ours, self.peer):
             await server.ask("PATCH", item, {"metadata": {"finalizers": None}}, PATCHES["merge"])
             await server.ask("DELETE", f"{item}?gracePeriodSeconds=0&propagationPolicy=Background")
 
 
 class Parted(Exception):
-    """One server took what the other refused."""
+    """The two servers returned different status codes for the same request."""

@@ -1,4 +1,4 @@
-"""Random definitions of custom resources, and objects that fit them, mostly."""
+"""Generates random CRDs, and custom resources that mostly conform to them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ EMBEDDED: dict[str, Any] = {
 
 
 class Definitions:
-    """Everything comes from one seed."""
+    """Generates CRDs and their objects from one seeded random source."""
 
     def __init__(self, rng: random.Random) -> None:
         self.rng = rng
@@ -141,7 +141,7 @@ class Definitions:
         return schema
 
     def value(self, schema: Schema, wrong: float = 0.08) -> Any:
-        """Fits the schema; but for one in so many values."""
+        """Generate a value for the schema. Each part is an arbitrary value instead with probability `wrong`."""
         pick = self.rng.choice
         if self._often(wrong):
             return pick((None, 1, "a", [], {}, True, {"a": 1}))

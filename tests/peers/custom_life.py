@@ -1,4 +1,4 @@
-"""The life of a random definition and of some objects of it, in each of its versions."""
+"""Compares both servers over the lifecycle of a random CRD and its objects, in each of its versions."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
 
 async def live(comparison: Comparison, case: int, space: str) -> None:
-    """Raises Parted."""
+    """Create a random CRD and exercise its objects on both servers. Raise `Parted` if their status codes differ."""
     rng = random.Random(case)
     made = Definitions(rng)
     crd = made.definition(f"c{case}")

@@ -41,7 +41,7 @@ class Manifest:
 
 
 def read(folder: Path) -> list[Manifest]:
-    """In the order of their files, each text once."""
+    """Read the manifests under a directory in file order, without duplicates."""
     found: dict[str, Manifest] = {}
     for path in sorted(path for ending in ("yaml", "yml") for path in folder.rglob(f"*.{ending}")):
         if path.is_file() and path.stat().st_size <= LARGEST:
@@ -67,7 +67,7 @@ def _objects(place: str, text: str) -> Iterator[Manifest]:
 
 
 async def play(comparison: Comparison, paths: dict[tuple[str, str], str], folder: Path) -> None:
-    """`paths` are where objects of built-in kinds are created."""
+    """Send every manifest in a directory to both servers. `paths` gives the creation path of each built-in kind."""
     manifests = read(folder)
     print(f"{len(manifests)} objects", flush=True)
     definitions = [each for each in manifests if each.kind == DEFINITION]
@@ -108,7 +108,7 @@ async def play(comparison: Comparison, paths: dict[tuple[str, str], str], folder
 
 
 async def _life(comparison: Comparison, manifest: Manifest, path: str, item: str) -> None:
-    """Raises Parted."""
+    """Create, read and apply one manifest on both servers. Raise `Parted` if their status codes differ."""
     kind, place, ask = manifest.kind, manifest.place, comparison.ask
     as_yaml = "application/yaml"
     await ask(place, f"strict {kind}", "POST", f"{path}?fieldValidation=Strict&dryRun=All", manifest.text, as_yaml)

@@ -24,7 +24,7 @@ NUMBERS = (0, 1, 2, 80, 443, -1, 65536, 2**31 - 1)
 
 
 class Schemas:
-    """By group, version and kind, with references followed as they are met."""
+    """OpenAPI schemas by group, version and kind. References are resolved on demand."""
 
     def __init__(self, documents: list[Schema]) -> None:
         self._parts: dict[str, Schema] = {}
@@ -40,7 +40,7 @@ class Schemas:
         return self._kinds[group, version, obj["kind"]]
 
     def whole(self, schema: Schema) -> Schema:
-        """What a reference means."""
+        """Return the schema that a `$ref` points to, or the schema itself if it has none."""
         for part in (schema, *schema.get("allOf", ())):
             if "$ref" in part:
                 return self._parts[part["$ref"].rpartition("/")[2]]
@@ -48,7 +48,7 @@ class Schemas:
 
 
 class Changes:
-    """Everything at random comes from one seed, so that a number replays a case."""
+    """Mutates objects at random from one seed, so that a case can be replayed by its number."""
 
     def __init__(self, schemas: Schemas, rng: random.Random) -> None:
         self._schemas = schemas

@@ -65,7 +65,7 @@ def many(seeds: range, workers: int, plant: str, replays: int) -> int:
 
 
 def cover(seeds: range) -> list[int]:
-    """Each is the one that adds most."""
+    """Choose seeds that together include every kind of fault, greedily taking the one that adds most."""
     chosen: list[int] = []
     missing = set(faults.ALL)
     while missing:

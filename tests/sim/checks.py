@@ -1,4 +1,4 @@
-"""What must be true of a run, found out afterwards from the ledger and from what is there in the end."""
+"""The invariants of a simulation, checked afterwards against the ledger and the final state."""
 
 from __future__ import annotations
 
@@ -21,7 +21,9 @@ ENDPOINTS = b"/registry/endpoints/default/web"
 
 
 def writes(world: World, book: Book) -> None:
-    """Acknowledged writes are in the ledger where the answer said, nothing else is, and nothing comes back."""
+    """Check that acknowledged writes are in the ledger at their revisions, that no others appear, and that deletions
+    last.
+    """
     ledger = world.ledger
     for number in ledger.missing():
         world.violation(f"revision {number} holds nothing")
@@ -60,7 +62,7 @@ def _check_write(world: World, book: Book, old: Item | None, item: Item, written
 
 
 def pods(world: World) -> None:
-    """No pod moves to another node, and no node runs more than it has; an endpoint was such a pod's address."""
+    """Check that no pod changes node, no node is overcommitted, and every endpoint address belonged to its pod."""
     nodes: dict[str, str] = {}
     addresses: dict[tuple[str, str], None] = {}
     running: dict[str, tuple[str, float]] = {}
@@ -122,7 +124,7 @@ def _targets(obj: JsonObject) -> Iterator[tuple[str, str]]:
 
 
 async def at_rest(client: Client, world: World, desired: JsonObject) -> str:
-    """What is still missing for everything to be as asked for; empty when it is."""
+    """Describe how the cluster differs from the desired state, or return "" if it has converged."""
     found = (await client.resource("", "v1", "nodes").list()).items
     healthy = [node for node in found if conditions.is_true(node, "Ready") and not meta.spec(node).get("taints")]
     ready = [meta.name(node) for node in healthy]
@@ -186,7 +188,7 @@ async def caches(client: Client, world: World, watched: dict[str, dict[str, Json
 
 
 def members(world: World) -> bool:
-    """All members have applied the same; a difference is a violation. False: not yet as far."""
+    """Return whether all etcd members have applied the same index. Report a violation if their states then differ."""
     found = list(world.members.values())
     if len(found) < 3 or not all(member.is_open for member in found):
         return False

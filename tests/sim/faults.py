@@ -1,7 +1,7 @@
-"""What can go wrong: each fault breaks something of a World for a while and mends it again.
+"""The simulation's faults. Each breaks part of a World for a while and then heals it.
 
-A fault is a coroutine function that takes the World; it returns when it has healed what it broke. Several may be
-under way at once, so each mends only its own.
+A fault is a coroutine function that takes the World and returns once it has healed. Several may overlap, so each
+heals only what it broke.
 """
 
 from __future__ import annotations
@@ -65,17 +65,17 @@ async def scheduler_crash(world: World) -> None:
 
 
 async def agent_crash(world: World) -> None:
-    """The containers run on."""
+    """Crash and restart a kubelet while its containers keep running."""
     await _restart(world, world.rng.choice(NODES))
 
 
 async def node_crash(world: World) -> None:
-    """Everything on the node is gone."""
+    """Cut a node's power, which also kills its containers, and restart it."""
     await _restart(world, world.rng.choice(NODES), power=True)
 
 
 async def node_lost(world: World) -> None:
-    """Long enough that its pods are evicted."""
+    """Take a node down for long enough that its pods are evicted."""
     await world.crash(world.rng.choice(NODES), power=True, silent=True)
     await asyncio.sleep(70 + 30 * world.rng.random())
     for name in NODES:
@@ -90,20 +90,20 @@ async def cut_pair(world: World) -> None:
 
 
 async def cut_stores(world: World) -> None:
-    """Two stores, or the API servers from one store."""
+    """Partition an etcd member from another member or from an API server."""
     one = world.rng.choice(STORES)
     two = world.rng.choice([name for name in (*STORES, *world.apis) if name != one])
     await _cut(world, [(one, two)], world.rng.random() < 0.4)
 
 
 async def isolate(world: World) -> None:
-    """One host from all others."""
+    """Partition one host from all others."""
     host = world.rng.choice(world.hosts)
     await _cut(world, [(host, other) for other in world.hosts if other != host], world.rng.random() < 0.3)
 
 
 async def isolate_leader(world: World) -> None:
-    """The leading store from the other stores only: clients still reach it."""
+    """Partition the etcd leader from the other members. Clients can still reach it."""
     host = world.leader()
     await _cut(world, [(host, other) for other in STORES if other != host], world.rng.random() < 0.3)
 

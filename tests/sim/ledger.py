@@ -1,7 +1,7 @@
-"""What happened in the store: every change of every revision, gathered from all members as they apply it.
+"""The ledger: every change at every etcd revision, collected from all members as they apply it.
 
-It is the truth that acknowledgements and watches are held against. That two members, or one before and after a
-crash, apply different things at a revision is a violation by itself.
+Acknowledgements and watches are checked against it. It is a violation if two members, or one member before and after
+a crash, apply different changes at a revision.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Trying again and waiting, within limits: what takes longer than the world's `patience_s` is a violation."""
+"""Bounded retries and waits. Taking longer than the world's `patience_s` is a violation."""
 
 from __future__ import annotations
 
@@ -10,7 +10,9 @@ from tests.sim.world import World
 
 
 async def insist(world: World, what: str, attempt: Callable[[], Awaitable[object]]) -> None:
-    """Again until it is done; a conflict with oneself is as good."""
+    """Retry a request until it succeeds. A 404 or 409 counts as success, since an earlier attempt may have taken
+    effect.
+    """
     loop = asyncio.get_running_loop()
     deadline = loop.time() + world.patience_s
     while True:
@@ -28,7 +30,7 @@ async def insist(world: World, what: str, attempt: Callable[[], Awaitable[object
 
 
 async def until(world: World, what: str, check: Callable[[], Awaitable[str]]) -> bool:
-    """Wait until `check` has nothing to say any more, asking less and less often; otherwise it is a violation."""
+    """Poll with growing intervals until `check` returns "". On timeout, report a violation and return False."""
     loop = asyncio.get_running_loop()
     begun_s = loop.time()
     deadline = begun_s + world.patience_s

@@ -171,15 +171,15 @@ def undrained_node() -> None:
 class Bug:
     plant: Callable[[], None]
     shows: str
-    """It must show in these words: a run may also fail for being short."""
+    """Text that a violation must contain, because a run may also fail just for being short."""
     kinds: tuple[Fault, ...] = faults.ALL
-    """Under which faults it matters,"""
+    """The faults to inject."""
     parts: tuple[Callable[[World], Part], ...] = ()
-    """and for whom, beside the Deployment."""
+    """The workloads to run in addition to the Deployment."""
     seeds: Sequence[int] = range(1, 11)
-    """It must show in one of these,"""
+    """The seeds to try. At least one must detect the bug."""
     after_faults: int = 4
-    """and after so many: a run with a bug is no longer."""
+    """The number of faults after which the run ends."""
 
     def is_seen(self, outcome: Outcome) -> bool:
         return any(self.shows in violation for violation in outcome.violations)
@@ -216,7 +216,7 @@ def jobs(name: str) -> list[Job]:
 
 
 def plant(name: str) -> Bug:
-    """Raises KeyError for a bug that there is not."""
+    """Inject the named bug into this process and return it. Raise KeyError for an unknown name."""
     bug = ALL[name]
     bug.plant()
     return bug

@@ -38,7 +38,7 @@ class WorkerDied(Exception):
 
 class Pool:
     def __init__(self, workers: int = 0) -> None:
-        """0: one worker per core."""
+        """Create a pool of `workers` processes, or one per core if it is 0."""
         self._jobs: deque[Job] = deque()
         self._submitted: dict[Job, None] = {}
         self._outcomes: dict[Job, Outcome | WorkerDied] = {}
@@ -113,7 +113,7 @@ class Pool:
 
 
 class Worker:
-    """One process."""
+    """A worker process that runs simulation jobs one at a time."""
 
     def __init__(self, hash_seed: int) -> None:
         self.hash_seed = hash_seed
@@ -124,7 +124,7 @@ class Worker:
         )
 
     def run(self, job: Job) -> Outcome:
-        """Raises WorkerDied."""
+        """Run a job and return its outcome. Raise WorkerDied if the process exits first."""
         assert self._process.stdin is not None and self._process.stdout is not None
         try:
             self._process.stdin.write(f"{job.seed} {job.plant}\n")

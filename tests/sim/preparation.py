@@ -19,7 +19,9 @@ AGO_S = 60.0
 
 @cache
 def disks() -> dict[str, SimDisk]:
-    """By store. Not to be called on a running loop; raises RuntimeError when the cluster cannot be set up."""
+    """Return a bootstrapped disk for each etcd member. Do not call it on a running loop. Raise RuntimeError if
+    bootstrapping fails.
+    """
 
     async def main() -> dict[str, SimDisk]:
         trace = Trace()

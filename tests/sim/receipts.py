@@ -28,13 +28,13 @@ class Receipts:
         return len(self._answers)
 
     def take(self, answer: bytes) -> None:
-        """What answers one of METHODS: an object, or what went wrong."""
+        """Record a response to one of METHODS if it holds an object rather than an error."""
         found = _REVISION.search(answer)
         if found is not None:
             self._answers[int(found[1])] = answer
 
     def check(self, ledger: Ledger, violation: Callable[[str], None]) -> None:
-        """All of them were done, and as was said."""
+        """Check that every acknowledged write is in the ledger as it was returned."""
         for revision, answer in self._answers.items():
             items = ledger.changes.get(revision, {}).values()
             if not any(_is_answer(item, revision, answer) for item in items):

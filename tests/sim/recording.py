@@ -1,6 +1,6 @@
-"""A seed as a recording: `python -m tests.sim 17 --recording FILE`.
+"""Saves a simulation as a recording: `python -m tests.sim 17 --recording FILE`.
 
-It sets no timer and draws no number, so the seed takes the course that it takes without.
+Recording sets no timers and draws no random numbers, so it does not change the run.
 """
 
 from __future__ import annotations

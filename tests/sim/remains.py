@@ -1,7 +1,7 @@
-"""What is left at rest, found in the stores themselves: no object without its owner, nothing held by what is gone.
+"""Finds leaks once the simulation has converged: objects without owners, and allocations of deleted objects.
 
-`orphans` looks at every key of the store; `census` counts what grows when something is not let go: watches of the
-stores and of the API servers, calls on the network. A census before the faults is the base for one afterwards.
+`orphans` scans every etcd key. `census` counts etcd watches, API server watches and open calls, to compare before and
+after the faults.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ NODE_LEASES = f"{ROOT}coordination.k8s.io/leases/kube-node-lease/"
 
 
 def orphans(world: World) -> str:
-    """The first thing that should be gone; empty when there is none."""
+    """Describe the first object or allocation that should be gone, or return "" if there is none."""
     live = {key.decode(): item for key, item in world.members[world.leader()].machine.history.current.items()}
     objects: dict[str, JsonObject] = {
         key: orjson.loads(item.value) for key, item in live.items() if key.startswith(ROOT) and OWN not in key
@@ -49,7 +49,7 @@ def orphans(world: World) -> str:
 
 
 def census(world: World) -> dict[str, int]:
-    """A node's agent watches what its pods name, so its calls come and go with them."""
+    """Count open watches and calls. Kubelets' calls are excluded, because they vary with their pods."""
     calls = world.network.exchanges.values()
     watching = sum(call.method.endswith("Api/Watch") for call in calls)
     servers = world.servers.values()
@@ -62,5 +62,5 @@ def census(world: World) -> dict[str, int]:
 
 
 def grown(base: Mapping[str, int], now: Mapping[str, int]) -> str:
-    """What is more than at first; empty when nothing is."""
+    """Describe the counts that exceed their baseline, or return "" if none does."""
     return ", ".join(f"{now[what]} {what}, {count} before" for what, count in base.items() if now[what] > count)

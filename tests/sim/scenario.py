@@ -91,7 +91,7 @@ def service() -> JsonObject:
 
 
 class User:
-    """Somebody at the keyboard: scales, rolls out, makes pods unready and ready again."""
+    """A simulated user who scales and rolls out the Deployment, and makes its pods unready and ready again."""
 
     def __init__(self, world: World) -> None:
         self.desired: JsonObject = {"replicas": 4, "version": "1"}
@@ -121,7 +121,7 @@ class User:
             await self.ask()
 
     async def ask(self) -> None:
-        """The whole of what is wanted: what was interrupted before is made up for."""
+        """Patch in the whole desired state, which also completes any interrupted change."""
         wanted = deployment(self.desired["replicas"], self.desired["version"])
         self._world.trace.line("wanted", **self.desired)
         patch = {"spec": {"replicas": wanted["spec"]["replicas"], "template": wanted["spec"]["template"]}}
@@ -144,7 +144,7 @@ class User:
         await insist(self._world, "mark", lambda: self._pods.patch(name, patch, namespace="default"))
 
     async def settle(self) -> None:
-        """The last word."""
+        """Apply the final desired state and make all pods ready again."""
         await self.ask()
         found: list[JsonObject] = []
 
@@ -168,7 +168,7 @@ def draw(seed: int) -> tuple[Fault, ...]:
 
 
 class Part(Protocol):
-    """Somebody else who uses the cluster while it breaks."""
+    """An additional workload that uses the cluster during the faults."""
 
     async def begin(self) -> None: ...
 
@@ -176,13 +176,13 @@ class Part(Protocol):
         """Change things, for ever."""
 
     async def settle(self) -> None:
-        """The last word."""
+        """Apply the final desired state, after the faults have healed."""
 
     async def at_rest(self) -> str:
-        """What is still missing for everything to be as asked for; empty when it is."""
+        """Describe how the workload differs from its desired state, or return "" if it has converged."""
 
     def check(self) -> None:
-        """Hold the ledger against what must never be."""
+        """Check the workload's invariants against the ledger."""
 
 
 PARTS: tuple[Callable[[World], Part], ...] = (Workloads, Crons, Elastic)
@@ -348,7 +348,7 @@ class Scenario:
 
 
 def warm_up() -> None:
-    """Run a cluster up to its nodes' registration: what is loaded, compiled and made once per process, is then."""
+    """Run a cluster until its nodes register, so that once-per-process loading and compiling is done."""
     disks = preparation.disks()
 
     async def main() -> None:

@@ -1,4 +1,4 @@
-"""A write that was acknowledged and is not there as was said does not stay unnoticed."""
+"""Tests that the simulation detects an acknowledged write that is missing or altered."""
 
 from argosy.control_plane.apiserver.state.storage import codec
 from argosy.etcd.state.item import Item

@@ -1,4 +1,4 @@
-"""A seed that is recorded is the same run, and its recording has what the stores have."""
+"""Tests that recording a seed does not change the run, and that the recording matches etcd."""
 
 from __future__ import annotations
 

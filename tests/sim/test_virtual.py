@@ -1,4 +1,4 @@
-"""The simulator's own machine does what it says."""
+"""Tests the simulator's virtual event loop and disk."""
 
 import asyncio
 import threading

@@ -35,7 +35,7 @@ class Trace:
         self._loop: asyncio.AbstractEventLoop
 
     def begin(self) -> None:
-        """The loop runs."""
+        """Attach the trace to the running event loop, whose clock timestamps its lines."""
         self._loop = asyncio.get_running_loop()
 
     def digest(self) -> str:

@@ -52,7 +52,7 @@ OBSERVE_S = 1.0
 RESTART_S = 1.0
 RESTART_LAST_S = 10.0
 STEADY_S = 10.0
-"""What ran as long is started again soon."""
+"""A process that ran this long has its restart backoff reset."""
 HEARTBEAT_S = 0.4
 """Slower than by default: most of what happens in an idle minute is heartbeats."""
 ELECTION_RETRY_S = 4.0
@@ -155,7 +155,7 @@ class World:
             self.violations.append(text)
 
     def client(self, name: str, apis: tuple[str, ...] = ()) -> Client:
-        """Of some API servers, all by default, in an order that depends on the name."""
+        """Return a client for the given API servers (default: all), in an order that depends on `name`."""
         addresses = [f"{api}:6444" for api in apis or self.apis]
         turn = sum(name.encode()) % len(addresses)
         return Client(self.network.host(name), addresses[turn:] + addresses[:turn], field_manager=name)
@@ -227,7 +227,7 @@ class World:
             self.runtimes[name].crash()
 
     async def _keep(self, name: str) -> None:
-        """As the supervisor does, ever later what ends again and again: each time a store replays its log."""
+        """Run a process and restart it with backoff, as the supervisor does. Each etcd restart replays the log."""
         loop, pause_s = asyncio.get_running_loop(), RESTART_S
         while True:
             self.boots += 1
@@ -309,7 +309,7 @@ class World:
     # What is seen of it
 
     def leader(self) -> str:
-        """A store member that believes to lead, or any that runs."""
+        """Return an etcd member that believes it is the leader, or else any running member."""
         running = [name for name in STORES if name in self.members]
         return next((one for one in running if self._leads(one)), running[0] if running else STORES[0])
 

@@ -1,4 +1,4 @@
-"""One run: load comes, pods and nodes follow, load ends, all goes back; its timeline is what was seen."""
+"""Runs one load spike and records a timeline of pods and nodes scaling up and back down."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ class Run:
 
 
 def take(timeline: Timeline, said: dict[str, Any], at_s: float) -> None:
-    """A line of the load: of one second, or, with `seconds`, of the whole; pure but for the timeline."""
+    """Add a load generator's report to the timeline: one second's figures, or the totals if it has `seconds`."""
     if "seconds" in said:
         timeline.outcome = Outcome(
             said["sent"], said["failed"], said["p50_ms"], said["p99_ms"], tuple(said["errors"])

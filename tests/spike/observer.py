@@ -21,7 +21,7 @@ NODES_ASKED = "size set to"
 def state_of(
     at_s: float, deployment: JsonObject | None, pods: list[JsonObject], nodes: list[JsonObject], asked: int
 ) -> State:
-    """Pods that are going count for nothing: they take no new work. Pure."""
+    """Summarize the cluster's state, ignoring terminating pods because they take no new work."""
     staying = [pod for pod in pods if not meta.is_deleting(pod)]
     scheduled = [conditions.get(pod, "PodScheduled") or {} for pod in staying]
     return State(

@@ -36,7 +36,7 @@ class State:
 
 @dataclass(frozen=True)
 class Second:
-    """What the load said of one second."""
+    """The load generator's figures for one second."""
 
     at_s: float
     done: int
@@ -66,7 +66,7 @@ class Outcome:
 
 @dataclass(frozen=True)
 class Latency:
-    """Of the median second of a stretch of the load."""
+    """The medians of the per-second latencies over a period of the load."""
 
     p50_ms: float
     p99_ms: float
@@ -127,7 +127,7 @@ class Timeline:
         return Latency(median(item.p50_ms for item in within), median(item.p99_ms for item in within))
 
     def lag(self) -> list[Step]:
-        """The chain, in the columns of the comparison."""
+        """Return the delay of each scaling step, in the order of the comparison's columns."""
         first, most = self.first, self.most
         up = self.load_from_s
         return [
@@ -140,7 +140,7 @@ class Timeline:
         ]
 
     def steps(self) -> list[Step]:
-        """The chain, and what else can be told of it."""
+        """Return the steps of `lag` together with the finer ones between and after them."""
         lag, up, down = self.lag(), self.load_from_s, self.load_to_s
         first, most = self.first, self.most
         all_do = next((item.at_s - up for item in self.seconds if item.doing >= most > first.wanted), None)

@@ -1,4 +1,4 @@
-"""The three ways by which pods and nodes come to a load: on CPU, ahead of it by a schedule, by a queue's length."""
+"""The three scaling strategies of the demo: by CPU, ahead of time by schedule, and by queue length."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ ITEMS_SHARE = 0.375
 
 
 class Skipped(Exception):
-    """A way that cannot be gone here; the text says why."""
+    """A strategy cannot run on this machine. The message says why."""
 
 
 class Way(Protocol):
@@ -33,16 +33,16 @@ class Way(Protocol):
     """The Deployment that is scaled; its pods have it as their label `app`."""
 
     def need(self) -> None:
-        """Before a cluster is started. Raises Skipped."""
+        """Check the prerequisites before a cluster is started. Raise Skipped if one is missing."""
 
     def prepare(self, cluster: Cluster) -> None:
-        """Everything that is there before the load, ready."""
+        """Deploy the workload and wait until it is ready."""
 
     def before_load(self, cluster: Cluster, observer: Observer, load_s: float) -> None:
         """Returns when the load is to begin."""
 
     def load(self, cluster: Cluster, rate: float) -> list[str]:
-        """The command line that makes it, to be run in a node's network."""
+        """Return the command line that generates the load, to be run in a node's network."""
 
 
 class OnCpu:

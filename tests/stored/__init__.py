@@ -1,4 +1,4 @@
-"""What releases have stored: a cluster's state folder in each stored format, and what writes one."""
+"""Archives of the on-disk state written by earlier releases, and the scripts that create them."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from pathlib import Path
 
 FORMATS = tuple(sorted(Path(__file__).parent.glob("format-*.tar.xz")))
 USERS = tuple(sorted(Path(__file__).parent.glob("users-*.tar.xz")))
-"""Of a store member that has users."""
+"""Data directories of an etcd member with authentication enabled."""
 MEMBERS = tuple(sorted(Path(__file__).parent.glob("members-*.tar.xz")))
-"""Of a store whose members have changed."""
+"""Data directories of an etcd cluster whose membership has changed."""
 RECORDINGS = tuple(sorted(Path(__file__).parent.glob("recording-*.tar.xz")))
 """A cluster's folder `recording`, and what `argosy record save` made of it: a pod `web` says hello and is deleted."""
 PLANES = tuple(sorted(Path(__file__).parent.glob("planes-*.tar.xz")))
-"""Of a cluster with several control planes."""
+"""State directories of a cluster with several control planes."""
 BACKUPS = tuple(sorted(Path(__file__).parent.glob("backup-*.tar.xz")))
 """Compressed files of `argosy backup`, one for each of its formats."""

@@ -1,4 +1,4 @@
-"""The store beside etcd, three members each: requests under load, and the time without a leader."""
+"""Compares Argosy's etcd with upstream's, three members each: throughput and leader failover time."""
 
 from __future__ import annotations
 

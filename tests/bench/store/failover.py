@@ -1,4 +1,4 @@
-"""How long a store takes no writes after its leader was killed."""
+"""Measures how long etcd accepts no writes after its leader is killed."""
 
 from __future__ import annotations
 
@@ -21,7 +21,9 @@ GIVE_UP_S = 30.0
 
 
 def compare(ours: Store, theirs: Store) -> Table:
-    """In turn, each with all three members there when its leader is killed."""
+    """Kill each cluster's leader in alternation, always with all three members up, and tabulate the failover
+    times.
+    """
     taken: dict[str, list[float]] = {ours.name: [], theirs.name: []}
     for _ in range(ROUNDS):
         for store in (ours, theirs):
@@ -38,7 +40,7 @@ def compare(ours: Store, theirs: Store) -> Table:
 
 
 async def _without_leader(store: Store) -> float:
-    """Seconds; the killed member runs again afterwards."""
+    """Kill the leader, return the seconds until a write succeeds, and restart the killed member."""
     network = GrpcNetwork()
     killed = store.ports.index(store.leader)
     channels = [network.dial(f"127.0.0.1:{port}") for port in store.ports if port != store.leader]

@@ -54,11 +54,11 @@ class Load:
     rate: float
     mean_ms: float
     requests: float
-    """With those of the warm-up."""
+    """The number of requests, including those of the warm-up."""
 
 
 Client = Callable[[Store, str, int, int], Load]
-"""Of a store, the call, and a shape. Raises CannotMeasure."""
+"""A load generator. It takes the cluster, the call and a concurrency level, and may raise CannotMeasure."""
 
 
 def compare(ours: Store, theirs: Store, folder: Path) -> Iterator[Table]:
@@ -111,7 +111,9 @@ def _etcdload(program: Path, store: Store, call: str, clients: int, outstanding:
 
 
 def _spread(folder: Path, store: Store, call: str, clients: int, outstanding: int) -> Load:
-    """An h2load asks one address: so each member has its own, or its part of the time for a single client."""
+    """Load all members with h2load, which targets one address: one instance per member, or each in turn for a single
+    client.
+    """
     method, request = REQUESTS[call]
     members = len(store.ports)
     least_bytes = asyncio.run(_answer_bytes(store.leader, method, request))
@@ -136,7 +138,7 @@ def _framed(message: bytes, path: Path) -> Path:
 def _h2load(
     method: str, body: Path, outstanding: int, least_bytes: int, seconds: float, port: int, connections: int
 ) -> Load:
-    """`outstanding` is of each connection. Raises CannotMeasure when an answer was not a success."""
+    """Run h2load with `outstanding` requests per connection. Raise CannotMeasure if any request failed."""
     done = subprocess.run(
         [
             *("h2load", "-t1", f"-c{connections}", f"-m{outstanding}"),

@@ -31,7 +31,7 @@ class Store:
 
     name: str
     lines: list[list[str]]
-    """How each is started."""
+    """The command line of each member."""
     processes: list[subprocess.Popen[bytes]]
     ports: list[int]
     leader: int = 0
@@ -41,7 +41,7 @@ class Store:
         self.leader = asyncio.run(_leader(self.ports))
 
     def kill_leader(self) -> int:
-        """Which member it was."""
+        """Kill the leader and return its index."""
         killed = self.ports.index(self.leader)
         self.processes[killed].kill()
         self.processes[killed].wait()
@@ -61,7 +61,7 @@ class Store:
 
 @contextlib.contextmanager
 def both(folder: Path) -> Iterator[tuple[Store, Store]]:
-    """Argosy's and etcd's, each with a leader; they end with the block."""
+    """Run Argosy's etcd and upstream's for the duration of the block, and yield them once each has a leader."""
     programs = peers.folder()
     if programs is None:
         need("etcd")

@@ -1,6 +1,6 @@
-"""One suite over every store the API server may stand on: Argosy's own, in one process, and a real etcd.
+"""Tests the API server on both backends: Argosy's in-process etcd and upstream etcd.
 
-What is asked here is where stores differ: consistent reads, watches, history and compaction, leases, claims.
+Covers the areas where backends differ: consistent reads, watches, history and compaction, leases and allocations.
 """
 
 from __future__ import annotations
@@ -182,7 +182,7 @@ async def test_concurrent_services_cannot_allocate_the_same_cluster_ip(api) -> N
         return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
 
     async def code_of(name):
-        """201 or what refused it; a store that is too busy to answer is asked again."""
+        """Create the Service and return 201 or the error code, retrying while etcd is too busy."""
         repeated = False
         while True:
             try:

@@ -25,7 +25,7 @@ pytestmark = [
 
 
 class Etcd:
-    """Its processes by their client URLs; they end with the test."""
+    """Upstream etcd processes for one test, keyed by client URL."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -41,7 +41,9 @@ class Etcd:
         return url
 
     async def ctl(self, url: str, *arguments: str) -> str:
-        """Tried again: etcd takes no change while it thinks itself unhealthy."""
+        """Run etcdctl until it succeeds, because etcd rejects membership changes while it considers itself
+        unhealthy.
+        """
         line = ["etcdctl", f"--endpoints={url}", *arguments]
         while True:
             done = await asyncio.to_thread(

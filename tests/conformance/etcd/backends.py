@@ -1,4 +1,4 @@
-"""The stores that the suite runs on: ours in one process, ours as one and three real members, and Debian's etcd."""
+"""The conformance suite's backends: Argosy's etcd (in-process, one member, three members) and Debian's etcd."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ NAMES = ("local", "one", "three", "etcd")
 
 
 class Api:
-    """Typed calls to one store, over all of its members in turn."""
+    """A typed etcd client that sends calls to the members round-robin."""
 
     def __init__(self, channels: list[Channel], prefix: bytes) -> None:
         self._channels = channels
@@ -36,7 +36,7 @@ class Api:
         self.prefix = prefix
         """Every test has key space of its own."""
         self.token = ""
-        """Whose token requests show, if anybody's."""
+        """The auth token sent with requests, or empty for none."""
 
     def metadata(self) -> dict[str, str | bytes]:
         return {"token": self.token} if self.token else {}
@@ -58,7 +58,7 @@ class Api:
         return answer.kvs[0] if answer.kvs else None
 
     async def put(self, key: bytes, value: bytes = b"", lease: int = 0) -> int:
-        """The revision of the write."""
+        """Put a key and return the revision of the write."""
         request = pb.PutRequest(key=self.prefix + key, value=value, lease=lease)
         return (await self.call("KV/Put", request, pb.PutResponse)).header.revision
 
@@ -206,7 +206,7 @@ def backend(name: str) -> Iterator[Backend]:
 
 
 async def refused(awaitable: Awaitable[object]) -> tuple[str, str]:
-    """Code name and message of a call that must fail."""
+    """Await a call that must fail, and return its status code name and message."""
     with pytest.raises(RpcError) as caught:
         await awaitable
     return caught.value.code.name, caught.value.message

@@ -1,4 +1,4 @@
-"""One fixture: each store in turn, started once."""
+"""Provides the `store` fixture, which runs each test on every etcd backend. Each backend starts once."""
 
 from collections.abc import Iterator
 

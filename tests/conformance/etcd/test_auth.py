@@ -1,4 +1,4 @@
-"""Users, roles, logins, and what each request needs to be allowed."""
+"""Tests etcd authentication: users, roles, logins and the permissions that each request needs."""
 
 import contextlib
 from collections.abc import AsyncIterator
@@ -35,7 +35,7 @@ def permission(kind: str, key: bytes, range_end: bytes = b"") -> pb.Permission:
 
 @contextlib.asynccontextmanager
 async def users(api: Api) -> AsyncIterator[str]:
-    """`root`, whose token this gives, and `ann`, who may read r* and write w* of the test's keys."""
+    """Enable auth and yield root's token. User `ann` may read the test's r* keys and write its w* keys."""
     await auth(api, "UserAdd", name="root", password="secret")
     await auth(api, "UserGrantRole", user="root", role="root")
     await auth(api, "UserAdd", name="ann", password="pass")
@@ -136,7 +136,7 @@ async def test_requests_require_an_authorized_user(api: Api, *, store: Backend) 
 @scene("store.run")
 async def test_status_and_maintenance_calls_require_authentication(api: Api, *, store: Backend) -> None:
     if store.name == "etcd":
-        return  # Debian's tells everybody, newer ones do not
+        return  # Debian's etcd requires no authentication here; newer versions do
     async with users(api):
         ann = await login(api, "ann", "pass")
         for method, request, answer in (
@@ -172,7 +172,7 @@ async def test_a_watch_needs_permission_to_read(api: Api) -> None:
 async def test_a_lease_needs_permission_for_its_keys(api: Api, *, store: Backend) -> None:
     async with users(api) as root:
         request = pb.LeaseGrantRequest(TTL=100)
-        if store.name != "etcd":  # Debian's gives leases to everybody, newer ones do not
+        if store.name != "etcd":  # Debian's etcd grants leases without authentication; newer versions do not
             assert await refused(api.call("Lease/LeaseGrant", request, pb.LeaseGrantResponse)) == NOBODY
         api.token = root
         lease = (await api.call("Lease/LeaseGrant", request, pb.LeaseGrantResponse)).ID
@@ -184,7 +184,7 @@ async def test_a_lease_needs_permission_for_its_keys(api: Api, *, store: Backend
         assert await refused(api.put(b"w1", b"", lease)) == DENIED
         left = pb.LeaseTimeToLiveRequest(ID=lease)
         assert (await api.call("Lease/LeaseTimeToLive", left, pb.LeaseTimeToLiveResponse)).grantedTTL == 100
-        if store.name != "etcd":  # Debian's tells everybody the keys, newer ones do not
+        if store.name != "etcd":  # Debian's etcd shows the keys to any user; newer versions do not
             left.keys = True
             assert await refused(api.call("Lease/LeaseTimeToLive", left, pb.LeaseTimeToLiveResponse)) == DENIED
         api.token = root
@@ -211,7 +211,7 @@ async def test_password_change_invalidates_tokens(api: Api) -> None:
 @scene("store.run")
 async def test_empty_password_cannot_log_in(api: Api, *, store: Backend) -> None:
     if store.name == "etcd":
-        return  # Debian's lets them in who give none, newer ones do not
+        return  # Debian's etcd accepts an empty password; newer versions do not
     async with users(api) as root:
         api.token = root
         await auth(api, "UserChangePassword", name="ann", password="")
@@ -234,7 +234,7 @@ async def test_new_token_is_valid_on_every_member_immediately(api: Api) -> None:
 @scene("store.run")
 async def test_txn_and_watch_cannot_bypass_permissions(api: Api, *, store: Backend) -> None:
     if store.name == "etcd":
-        return  # Debian's has these ways, newer ones do not
+        return  # Debian's etcd allows these bypasses; newer versions do not
     async with users(api) as root:
         api.token = root
         await auth(api, "RoleGrantPermission", name="some", perm=permission("READ", api.prefix + b"one"))

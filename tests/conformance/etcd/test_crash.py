@@ -1,4 +1,4 @@
-"""Real members, killed with -9 and restarted from what their disks had synced; damaged and full disks."""
+"""Tests etcd recovery from SIGKILL with loss of unsynced data, and from corrupt or full disks."""
 
 import asyncio
 import shutil
@@ -55,7 +55,7 @@ class Members:
             self.running.pop(name).wait()
 
     def power_cut(self, name: str) -> None:
-        """After the kill: the data directory becomes what was synced."""
+        """Simulate a power failure by replacing a killed member's data directory with only what was synced."""
         shutil.rmtree(self.folder / name)
         shadow = self.folder / f"{name}.shadow"
         shutil.rmtree(shadow / ".inodes")
@@ -98,7 +98,7 @@ async def stored(channel: Channel) -> dict[bytes, bytes]:
 async def _write_until(
     channels: list[Channel], writers: int, stop: asyncio.Event, name: bytes = b""
 ) -> dict[bytes, bytes]:
-    """What was acknowledged; every write has a key of its own."""
+    """Write unique keys until `stop` is set, and return the acknowledged writes."""
     acknowledged: dict[bytes, bytes] = {}
 
     async def writer(at: int) -> None:

@@ -1,4 +1,4 @@
-"""Debian's etcdctl against our members."""
+"""Tests Debian's etcdctl against Argosy's etcd."""
 
 import shutil
 import subprocess

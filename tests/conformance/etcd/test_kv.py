@@ -1,4 +1,4 @@
-"""KV: ranges, puts, deletes, transactions, compaction, and the words in which they are refused."""
+"""Tests etcd's KV service: ranges, puts, deletes, transactions, compaction and their error messages."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Leases, members, maintenance."""
+"""Tests etcd's Lease, Cluster and Maintenance services."""
 
 import asyncio
 from collections.abc import AsyncIterator

@@ -1,4 +1,4 @@
-"""The services Lock and Election: by turns, in the order of asking."""
+"""Tests that etcd's Lock and Election services serve one client at a time, in request order."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -21,7 +21,7 @@ async def unlock(api: Api, key: bytes) -> None:
 
 
 async def waiting(api: Api, count: int) -> None:
-    """Until so many have asked."""
+    """Wait until `count` clients hold or are waiting for the lock or leadership."""
     request = etcd_pb2.RangeRequest(key=api.prefix, range_end=api.end(), count_only=True)
     while (await api.range(request)).count != count:
         await asyncio.sleep(0.01)

@@ -1,4 +1,4 @@
-"""Members come and go as people do it with etcd: `etcdctl member add` prints the environment of the new one."""
+"""Tests membership changes with etcdctl, starting new members from the environment that `member add` prints."""
 
 from __future__ import annotations
 
@@ -46,7 +46,9 @@ class Members:
         self.ctl("endpoint", "health", at=name)
 
     def ctl(self, *arguments: str, at: str, patience_s: float = 20) -> str:
-        """Tried again: a cluster counts as healthy once its members are linked for 5 s."""
+        """Run etcdctl with retries, because a cluster counts as healthy only after its members have been connected
+        for 5 s.
+        """
         identity = [
             f"--cacert={self.folder}/ca.crt",
             f"--cert={self.folder}/root.crt",

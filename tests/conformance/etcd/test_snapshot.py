@@ -1,4 +1,4 @@
-"""Snapshots move a store from Argosy's to Debian's etcd and back; etcdctl is the judge of the files."""
+"""Tests moving data from Argosy's etcd to Debian's and back by snapshot. etcdctl validates the files."""
 
 from __future__ import annotations
 
@@ -71,7 +71,9 @@ async def fill(api: Api) -> None:
 
 
 def content(store: Backend) -> dict[int, tuple[int, list[bytes], int, list[bytes]]]:
-    """By revision asked for (0: now): the store's, all KeyValue messages, and the lease's time and keys."""
+    """Return, for each revision read (0 is the latest), the header revision, all KeyValues, and the lease's TTL and
+    keys.
+    """
     found: dict[int, tuple[int, list[bytes], int, list[bytes]]] = {}
 
     async def read(api: Api) -> None:
@@ -93,14 +95,14 @@ async def put_one(api: Api) -> None:
 
 
 def save(store: Backend, file: Path) -> dict[str, int]:
-    """Gives what `etcdctl snapshot status`, which looks at every page, says of it."""
+    """Save a snapshot and return the output of `etcdctl snapshot status`, which reads every page."""
     ctl("--endpoints", store.addresses[-1], "snapshot", "save", str(file))
     status: dict[str, int] = json.loads(ctl("snapshot", "status", str(file), "--write-out=json"))
     return status
 
 
 def restore(file: Path, folder: Path) -> None:
-    """As `backends.debian_etcd` looks for it."""
+    """Restore a snapshot into the data directory that `backends.debian_etcd` uses."""
     peer = "http://127.0.0.1:2380"
     ctl(
         *("snapshot", "restore", str(file), "--data-dir", str(folder / "peer"), "--name", "peer"),

@@ -1,4 +1,4 @@
-"""What etcd's own client makes of a member that stops in order: its watch goes on at another."""
+"""Tests that etcd's own client resumes a watch on another member when its member shuts down gracefully."""
 
 import shutil
 import signal

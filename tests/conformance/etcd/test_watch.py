@@ -1,4 +1,4 @@
-"""Watches: order, history, filters, progress, compaction, several on one stream."""
+"""Tests etcd watches: ordering, history, filters, progress, compaction and several watches on one stream."""
 
 from argosy.pb import etcd_pb2 as pb
 from tests.conformance.etcd.backends import Api, Backend
@@ -121,7 +121,7 @@ async def test_client_chosen_watch_ids(api: Api) -> None:
 @scene("store.run")
 async def test_a_negative_revision_is_compacted(api: Api, *, store: Backend) -> None:
     if store.name == "etcd":
-        return  # Debian's takes it for now, newer ones do not
+        return  # Debian's etcd treats it as the current revision; newer versions do not
     async with api.watch() as stream:
         refusal = await stream.create(Create(key=api.prefix + b"k", start_revision=-1))
         assert (refusal.watch_id, refusal.created, refusal.canceled) == (-1, True, True)

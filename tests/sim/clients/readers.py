@@ -1,7 +1,7 @@
-"""Clients of single store members, while links between members are cut: each read must show what was acknowledged.
+"""Clients that read from a single etcd member during partitions. Each read must include all acknowledged writes.
 
-An API server asks whichever member answers; these ask one member and no other, so that a leader that was replaced
-and does not know it is found out. What was read is held against the ledger afterwards.
+An API server uses whichever member responds. These clients stay with one, which exposes a deposed leader that still
+serves reads. Their reads are checked against the ledger afterwards.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ READ_S = 6.0
 
 @dataclass
 class Floor:
-    """What the readers of one run know together."""
+    """The observations shared by all readers of one run."""
 
     revision: int = 0
-    """The newest that any of them was told: no later question may have an older answer."""
+    """The newest revision that any reader has seen. No later read may return an older one."""
     reads: int = 0
     seen: list[tuple[str, bytes, int, bytes, int]] = field(default_factory=list)
     """Member, key, revision of the answer; value and its revision, nothing and 0 when there is no such key."""

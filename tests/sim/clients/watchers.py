@@ -1,7 +1,7 @@
-"""Clients that watch: at the store and at the API servers, through every break, with nothing lost and nothing twice.
+"""Clients that watch etcd and the API servers through every disconnect, to check that no event is lost or repeated.
 
-Each keeps what it was told, and the stretches that it could not see because its position had been compacted. `check`
-holds that against the ledger.
+Each records its events and the revision ranges that it missed because of compaction. `check` compares these with the
+ledger.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ PAUSE_S = 0.3
 
 
 class Gaps:
-    """Stretches of revisions, each (after, up to)."""
+    """The revision ranges that a watcher missed, each as (exclusive start, inclusive end)."""
 
     def __init__(self) -> None:
         self.stretches: list[tuple[int, int]] = []
@@ -38,7 +38,7 @@ class Gaps:
 
 
 class EtcdWatcher:
-    """The whole store from the beginning, from some members in turn."""
+    """Watches all of etcd from the first revision, moving to the next member after each disconnect."""
 
     def __init__(self, world: World, name: str, members: tuple[str, ...]) -> None:
         self.name = name

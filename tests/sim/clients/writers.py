@@ -1,7 +1,7 @@
-"""Clients that write, read and remember what they were told, to be held against the ledger afterwards.
+"""Clients that write and read ConfigMaps and record the responses, to be checked against the ledger.
 
-Revisions make linearizability checkable: an answer that carries a resourceVersion must not be older than anything
-that was acknowledged before the question was asked.
+Revisions make linearizability checkable: a response's resourceVersion must not be older than anything acknowledged
+before the request was sent.
 """
 
 from __future__ import annotations
@@ -22,8 +22,9 @@ PATIENCE_S = 8.0
 """A client that waits longer gives up; its request may still be done."""
 BEAT_S = 10.0
 TOGETHER = 0.7
-"""How much of the writing happens on the beat, all writers at once: what comes together shares log entries, messages
-and watch responses, as it does under load. Half of the faults come then, too."""
+"""The share of writes sent in bursts, by all writers at once. Such writes share log entries, messages and watch
+responses, as under load. Half of the faults also start during a burst.
+"""
 
 
 async def to_the_beat() -> None:
@@ -57,7 +58,7 @@ class Attempt:
 
 @dataclass
 class Book:
-    """What all writers of a run know."""
+    """The writes and acknowledgements shared by all writers of one run."""
 
     attempts: dict[str, Attempt] = field(default_factory=dict)
     """By value: every value is written once."""
@@ -120,7 +121,7 @@ class Writer:
         book.floors[attempt.name] = max(book.floors.get(attempt.name, 0), attempt.revision)
 
     async def _overwrite(self) -> None:
-        """Come what may."""
+        """Overwrite a ConfigMap unconditionally, creating it if necessary."""
         name = f"m{self._rng.randrange(KEYS)}"
         attempt, floor = self._attempt(name), self._book.floor
         try:
@@ -132,7 +133,7 @@ class Writer:
         self._acknowledge(attempt, floor, answer)
 
     async def _count_up(self) -> None:
-        """Only from what was read: each number is reached once."""
+        """Update a ConfigMap conditionally on the version just read, so that each version is replaced only once."""
         name = f"n{self._rng.randrange(COUNTERS)}"
         try:
             old = await self._get(name)

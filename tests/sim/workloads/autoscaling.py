@@ -58,10 +58,10 @@ class Load(ApiMetrics):
 
 
 class Cloud(HollowProvider):
-    """Outlives the autoscalers that ask it."""
+    """A hollow cloud provider that survives autoscaler restarts."""
 
     async def close(self) -> None:
-        """It goes on."""
+        """Do nothing, so that the next autoscaler can keep using the provider."""
 
 
 class Machines:
@@ -73,7 +73,7 @@ class Machines:
         self._world.join(name)
 
     async def stop(self, name: str) -> None:
-        """To its end, whoever asked for it and is gone meanwhile."""
+        """Stop a node completely, even if the caller is cancelled meanwhile."""
         await asyncio.shield(asyncio.get_running_loop().create_task(self._stop(name)))
 
     async def _stop(self, name: str) -> None:

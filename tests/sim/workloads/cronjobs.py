@@ -47,7 +47,7 @@ class Crons:
             await self._delete("services", name)
 
     async def settle(self) -> None:
-        """No more runs, and no Service."""
+        """Suspend the CronJob and delete all Services."""
         suspend = {"spec": {"suspend": True}}
         jobs = self._of["cronjobs"]
         await insist(self._world, "suspend", lambda: jobs.patch(NAME, suspend, namespace=NAMESPACE))
@@ -75,7 +75,7 @@ class Crons:
         return f"{busy} are not done" if busy else ""
 
     def check(self) -> None:
-        """Never two at a time, and none twice."""
+        """Check that no two Jobs ran at once and that none was started twice."""
         world = self._world
         active: dict[bytes, None] = {}
         times: dict[str, str] = {}

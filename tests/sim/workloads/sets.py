@@ -102,7 +102,7 @@ class Workloads:
                     await self._drop()
 
     async def settle(self) -> None:
-        """The last word."""
+        """Apply the final desired state, completing any interrupted changes."""
         for name in self._jobs:
             await self._make(name)
         for name in self._dropped:
@@ -120,13 +120,15 @@ class Workloads:
         await self._make(name)
 
     async def _make(self, name: str) -> None:
-        """Again, if that was interrupted."""
+        """Create the Job. This is safe to repeat after an interruption."""
         self._world.trace.line("job", name=name)
         number = int(name.removeprefix("job-"))
         await self._create("jobs", job(name, indexed=number % 2 == 1, for_s=1 + 7 * number % 20))
 
     async def _drop(self) -> None:
-        """The oldest Job, and the set that is to go; with all that is theirs."""
+        """Delete the temporary StatefulSet and, if there are more than two Jobs, the oldest, with their
+        dependents.
+        """
         await self._delete("statefulsets", GONE)
         if len(self._jobs) > 2:
             name = next(iter(self._jobs))
@@ -171,7 +173,7 @@ class Workloads:
     # What must hold.
 
     async def at_rest(self) -> str:
-        """What is still missing for everything to be as asked for; empty when it is."""
+        """Describe how the workloads differ from their desired state, or return "" if they have converged."""
         found = {plural: (await self._of[plural].list(namespace=NAMESPACE)).items for plural in (*OWNERS, *OWNED)}
         said = leftovers(found)
         if said:
@@ -238,7 +240,7 @@ class Workloads:
         return ""
 
     def _nodes_at_rest(self, pods: Sequence[JsonObject]) -> str:
-        """What runs is what is there."""
+        """Report sandboxes that are running on a node without an active pod."""
         known = {meta.uid(pod): None for pod in pods if not _finished(pod)}
         ran = [
             box.name for name in NODES for box in self._world.runtimes[name].sandboxes()
@@ -288,7 +290,7 @@ class Workloads:
 
 
 class Ordinals:
-    """Looks, as long as the world lasts, that at most one pod of each ordinal runs, whatever the API says."""
+    """Continually checks the container runtimes, not the API, for two running pods with the same name."""
 
     def __init__(self, world: World) -> None:
         self._world = world
