@@ -49,12 +49,16 @@ ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "w
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__.partition("\n")[0])
-    parser.add_argument("names", nargs="*", metavar="NAME", help=f"of {', '.join(NAMES)}; all without one")
-    parser.add_argument("--json", metavar="FILE", help="write the figures there too; - prints nothing else")
+    parser.add_argument(
+        "names", nargs="*", metavar="NAME", help=f"benchmarks to run (default: all): {', '.join(NAMES)}"
+    )
+    parser.add_argument(
+        "--json", metavar="FILE", help="also write the results to FILE; with -, write only JSON to stdout"
+    )
     given = parser.parse_args()
     unknown = set(given.names) - set(NAMES)
     if unknown:
-        parser.error(f"no bench {', '.join(sorted(unknown))}; there are {', '.join(NAMES)}")
+        parser.error(f"unknown benchmark {', '.join(sorted(unknown))}; choose from {', '.join(NAMES)}")
     out = sys.stderr if given.json == "-" else sys.stdout
     facts = machine()
     print("  ".join(f"{key}: {value}" for key, value in facts.items() if value), end="\n\n", file=out, flush=True)

@@ -27,7 +27,7 @@ def measure(bench: Bench) -> Iterator[Table]:
         cluster.stop()
     outcome = timeline.outcome
     if outcome is None:
-        raise CannotMeasure("the load told no result")
+        raise CannotMeasure("the load generator reported no result")
     table = Table("load, pods and nodes", ("seconds after the load began, or ended", "seconds"))
     for step in timeline.steps():
         table.add(step.what, step.at_s)

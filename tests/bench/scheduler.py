@@ -131,7 +131,9 @@ def _until_seen(server: Server, path: str, count: int, version: str = "") -> flo
                 version = version and meta.resource_version(last["object"])
                 if len(names) == count:
                     return time.monotonic()
-    raise CannotMeasure(f"{server.name}: {path} told of {len(names)} objects of {count}, at last: {last}")
+    raise CannotMeasure(
+        f"{server.name}: the watch {path} reported {len(names)} of {count} objects; last event: {last}"
+    )
 
 
 @contextlib.contextmanager

@@ -21,7 +21,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("seeds")
     parser.add_argument("--rounds", type=int, default=1)
-    parser.add_argument("--keep", action="store_true", help="what members wrote, also where all was well")
+    parser.add_argument("--keep", action="store_true", help="keep the members' files even for seeds that pass")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that nothing is left
     first, _, last = options.seeds.partition("-")

@@ -138,10 +138,16 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.peers", description=__doc__.partition("\n")[0])
     parser.add_argument("ours", metavar="OURS", help="kubeconfig of Argosy")
     parser.add_argument("peer", metavar="PEER", help="kubeconfig of the real API server")
-    parser.add_argument("--seed", type=int, default=0, help="the first case; the others follow")
-    parser.add_argument("--requests", type=int, default=10_000, help="how many to each; 1 plays one case")
-    parser.add_argument("--manifests", metavar="FOLDER", help="instead, every object in its YAML files as it is")
-    parser.add_argument("--kinds", nargs="+", default=[], metavar="KIND", help="only these, such as Pod Service")
+    parser.add_argument("--seed", type=int, default=0, help="number of the first case")
+    parser.add_argument(
+        "--requests", type=int, default=10_000, help="requests to send to each server; 1 runs a single case"
+    )
+    parser.add_argument(
+        "--manifests", metavar="FOLDER", help="send the objects in this directory's YAML files instead of random ones"
+    )
+    parser.add_argument(
+        "--kinds", nargs="+", default=[], metavar="KIND", help="test only these kinds, such as Pod Service"
+    )
     return asyncio.run(run(parser.parse_args()))
 
 

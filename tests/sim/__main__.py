@@ -119,7 +119,7 @@ def main() -> int:
     arguments = parser.parse_args()
     logging.basicConfig(level=logging.WARNING, handlers=[logging.NullHandler()])
     if arguments.seeds and arguments.recording:
-        parser.error("--recording is of one seed")
+        parser.error("--recording takes a single seed and cannot be used with --seeds")
     if arguments.seeds:
         first, _, last = arguments.seeds.partition("-")
         seeds = range(int(first), int(last or first) + 1)
@@ -130,7 +130,7 @@ def main() -> int:
     if arguments.worker:
         return work()
     if arguments.seed is None:
-        parser.error("a seed, or --seeds FIRST-LAST")
+        parser.error("specify a seed or --seeds FIRST-LAST")
     return one(arguments.seed, arguments.messages, arguments.plant, arguments.recording)
 
 

@@ -38,10 +38,12 @@ def main() -> int:
         parser.add_argument(f"--{way.name}", action="append_const", dest="names", const=way.name, help=way.title)
     parser.add_argument("--load-s", type=float, default=60.0, help="seconds of load")
     parser.add_argument("--rate", type=float, default=40.0, help="requests per second; 3/8 as many items of a queue")
-    parser.add_argument("--svg", type=Path, default=Path("spike.svg"), help="where pictures go: spike-hpa.svg, …")
+    parser.add_argument(
+        "--svg", type=Path, default=Path("spike.svg"), help="base name of the charts: spike-hpa.svg, …"
+    )
     options = parser.parse_args()
     if options.load_s < 1 or options.rate <= 0:
-        parser.error("--load-s is to be at least 1, --rate more than 0")
+        parser.error("--load-s must be at least 1, and --rate must be greater than 0")
     if os.geteuid() != 0:
         print("a real cluster needs root", file=sys.stderr)
         return 2

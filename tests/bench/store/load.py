@@ -184,5 +184,5 @@ async def _answer_bytes(port: int, method: str, request: bytes) -> int:
     finally:
         await channel.close()
     if method == "Range" and len(pb.RangeResponse.FromString(answer).kvs) != 1:
-        raise CannotMeasure("the key is not there")
+        raise CannotMeasure("the benchmark's key is missing from etcd")
     return 5 + len(answer)
