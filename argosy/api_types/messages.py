@@ -181,7 +181,7 @@ _ELSEWHERE = {
 
 
 def go_fields(definition: str) -> GoFields:
-    """Return the Go field groups of the named OpenAPI definition. They are empty if no table describes it."""
+    """Return the non-pointer fields of the Go struct behind an OpenAPI definition. An unknown definition has none."""
     package_name, _, short = definition.rpartition(".")
     if package_name in _ELSEWHERE:
         table = _ELSEWHERE[package_name]

@@ -13,7 +13,7 @@ class UserError(Exception):
 
 
 def message_of(error: BaseException) -> str:
-    """Return an exception's message, or what kind it is if it has none, as `asyncio.timeout`'s TimeoutError."""
+    """Return an exception's message. If it has none, return "timed out" for a TimeoutError, or else its class name."""
     text = str(error)
     if text.strip():
         return text

@@ -17,7 +17,7 @@ CLOUDS: Final = {
     "gcp": ("google.cloud.compute_v1",),
     "azure": ("azure.identity", "azure.mgmt.compute"),
 }
-"""The modules of each cloud's extra."""
+"""The modules that each cloud provider's optional dependencies install."""
 NEWEST_PYTHON: Final = (3, 14)
 OLDEST_GLIBC: Final = (2, 28)
 ARCHITECTURES: Final = ("x86_64", "aarch64")

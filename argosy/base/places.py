@@ -14,14 +14,14 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 PACKAGES: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-"""The directory that contains the `argosy` package, for the path of a Python without site-packages."""
+"""The directory that contains the `argosy` package. It goes on `sys.path` when Python runs without site-packages."""
 SAFE: Final = {"PYTHONSAFEPATH": "1"}
 """The environment for `python -m argosy.…`, which keeps modules in the working directory from shadowing ours."""
 DEFAULT_NAME: Final = "argosy"
 NAME_VARIABLE: Final = "ARGOSY_CLUSTER"
 KUBECONFIG_VARIABLE: Final = "ARGOSY_KUBECONFIG"
-"""The variable that names the one file for a cluster's context. Unlike KUBECONFIG, under sudo that file is written as
-the invoking user.
+"""The environment variable that names the kubeconfig file to write a cluster's context to. Unlike KUBECONFIG, under
+sudo that file is written as the invoking user.
 """
 RELEASE: Final = (1, 36)
 """The Kubernetes version that is served. It sets /version, the nodes' version and the schemas, even if newer schemas

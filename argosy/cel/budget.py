@@ -12,8 +12,8 @@ BUDGET: Final = 1_000_000
 """The total cost allowed for one object's rules, or for one policy with one parameter."""
 EVALUATION: Final = 20
 PART: Final = 20_000
-"""The cost of one part of an expression that is evaluated in parts. A part may run 10,000 loop iterations, which take
-a few milliseconds.
+"""The cost of each separately evaluated subexpression. One may run 10,000 loop iterations, which take a few
+milliseconds.
 """
 EXHAUSTED: Final = "validation failed due to running out of cost budget, no further validation rules will be run"
 

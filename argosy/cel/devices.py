@@ -17,7 +17,7 @@ from argosy.cel.error_messages import TOO_MANY_STEPS
 from argosy.objects.types import JsonObject
 
 MAX_DOMAINS: Final = 32
-"""The maximum number of missing domains that one expression may look up."""
+"""The maximum number of attribute or capacity domains that an expression may look up and the device not have."""
 _NO_KEY: Final = "no such key: "
 _PLAIN_READ: Final = re.compile(
     r"""\bdevice\.(?:driver\b|(?:attributes|capacity)\[(?:"[\w.-]+"|'[\w.-]+')\]\.\??(\w+)\b(?!\s*[(/]))"""

@@ -321,7 +321,7 @@ def _address_rows(cel: Any) -> tuple[_Row, ...]:
 
 
 def declarations(cel: Any) -> tuple[Any, ...]:
-    """Return the declarations of all these functions, for `cel.NewEnv`."""
+    """Return the declarations of Kubernetes' CEL functions, for `cel.NewEnv`."""
     overloads: dict[str, list[Any]] = {}
     for index, (name, is_member, result, parameters, implementation) in enumerate(
         (*_value_rows(cel), *_address_rows(cel))

@@ -117,7 +117,7 @@ TOLLS: Final[dict[str, Callable[[str], int]]] = {
     **dict.fromkeys(("replace", "split"), _twice),
     **dict.fromkeys(("indexOf", "lastIndexOf"), _traversal),
 }
-"""The cost function of each toll. It sees only the string that the function is called on, not the arguments."""
+"""The cost of each built-in string function. It depends only on the receiver string, not on the arguments."""
 
 
 def metered(name: str, function: Callable[..., Any], plain: Callable[[Any], Any]) -> Callable[..., Any]:
@@ -135,7 +135,7 @@ def metered(name: str, function: Callable[..., Any], plain: Callable[[Any], Any]
 
 
 def declarations(cel: Any) -> list[Any]:
-    """Return the declarations of the toll functions, for `cel.NewEnv`."""
+    """Return the declarations of the `…_toll` functions, which charge for a string call, for `cel.NewEnv`."""
 
     def toll(name: str) -> Any:
         def paying(text: str) -> str:

@@ -22,7 +22,9 @@ Told = Callable[[str, str, "RpcError | None", float], None]
 
 
 class ApiCalls(ClientCalls):
-    """The API call metrics of one process. Its client must dial through the result of `network`."""
+    """Metrics about a process's calls to the API servers. Only calls through the network that `network` returns
+    count.
+    """
 
     def __init__(self, clock: Clock) -> None:
         super().__init__()

@@ -43,7 +43,7 @@ class ComponentServer:
     def __init__(
         self, flags: Flags, clock: Clock, client: Client, calls: ApiCalls, families: Callable[[], list[Lines]]
     ) -> None:
-        """`families` returns the process's own metrics."""
+        """Set up the server. `families` is a callback that returns the process's own metric families."""
         self._flags = flags
         self._calls = calls
         self._families = families

@@ -19,7 +19,7 @@ A = TypeVar("A", Response, http1.Response)
 
 
 class Http(HttpClient, Protocol):
-    """The interface of `argosy.wire.http_pool.PooledHttp`."""
+    """An HTTP client that can also stream a response, such as `argosy.wire.http_pool.PooledHttp`."""
 
     async def open(
         self, target: Target, method: str, path: str, headers: HeaderList = (), body: bytes = b""

@@ -65,7 +65,7 @@ def seconds(text: str) -> float:
 
 
 def one_of(*choices: str) -> Callable[[str], str]:
-    """Return a `read` function that accepts one of `choices` in any case and returns it as spelled there."""
+    """Return a flag parser that accepts one of `choices`, ignoring case, and returns it as spelled in `choices`."""
 
     def read(text: str) -> str:
         for choice in choices:
@@ -170,7 +170,7 @@ def read_some(config: type[object], arguments: Sequence[str]) -> dict[str, Any]:
 
 
 def missing(config: object) -> str:
-    """Return a message about the first flag that lacks a flag it needs, or an empty string."""
+    """Return an error message for the first flag that was set without a flag that it requires, or an empty string."""
     for item in dataclasses.fields(cast(Any, config)):
         if getattr(config, item.name):
             absent = [name for name in item.metadata.get("needs", ()) if not getattr(config, name)]

@@ -23,7 +23,9 @@ KUBELET_CLIENT: Final = "kube-apiserver-kubelet-client"
 """The user name with which the API server calls kubelets."""
 AUTHENTICATED: Final = "system:authenticated"
 DELEGATED_S: Final = 10.0
-"""How long upstream's servers, except the kubelet, cache either review (`DelegatingAuthenticationOptions`)."""
+"""How long the result of a TokenReview or SubjectAccessReview is cached. This is the default of upstream's servers
+other than the kubelet (`DelegatingAuthenticationOptions`).
+"""
 CACHED_TOKENS: Final = 1024
 CACHED_ANSWERS: Final = 4096
 

@@ -63,7 +63,7 @@ class StatusServer:
         tls: Callable[[], ssl.SSLContext] | None = None,
         most_connections: int = MAX_CONNECTIONS,
     ) -> None:
-        """`address` is IP:PORT."""
+        """Set up a server that will listen on `address` (IP:PORT) and pass each request to `answer`."""
         self._address = address
         self._answer = answer
         self._tls = tls

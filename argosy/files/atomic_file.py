@@ -40,7 +40,7 @@ def replacing(path: str, mode: int, *, suffix: str = ".new") -> Iterator[BinaryI
 
 
 def write(path: str, data: bytes, mode: int) -> None:
-    """Give `path` this content and mode. A file that already has both is left alone. Raises OSError."""
+    """Write `data` to `path` atomically with this mode, unless the file already has both. Raises OSError on failure."""
     with contextlib.suppress(OSError):
         if os.lstat(path).st_mode == stat.S_IFREG | mode:
             with open(path, "rb") as current:

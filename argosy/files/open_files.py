@@ -34,7 +34,9 @@ def path_of(descriptor: int) -> str:
 
 
 def entries(directory: int) -> Iterator[tuple[str, int, os.stat_result]]:
-    """Yield the name, a `HANDLE` descriptor and the status of each entry that still exists, sorted by name."""
+    """Yield the name, an O_PATH descriptor and the stat result of each entry of a directory, sorted by name. Entries
+    that disappear meanwhile are skipped.
+    """
     for name in sorted(os.listdir(path_of(directory))):
         try:
             descriptor = os.open(name, HANDLE, dir_fd=directory)

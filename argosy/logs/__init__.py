@@ -30,12 +30,13 @@ class Log:
 
     @functools.cached_property
     def _logger(self) -> logging.Logger:
-        """Not before it is used: `setup` writes to every logger that there is, and a forked process would have to
-        copy the pages of hundreds that only others use."""
+        """The standard logger, created on first use. `setup` writes to every existing logger, so a forked process
+        would otherwise copy the memory pages of hundreds that it never uses.
+        """
         return logging.getLogger(self._name)
 
     def is_debugging(self) -> bool:
-        """For lines whose pairs take time to work out."""
+        """Return whether debug logging is on, so that callers can skip computing expensive values."""
         return self._logger.isEnabledFor(logging.DEBUG)
 
     def debug(self, message: str, **pairs: object) -> None:
@@ -51,7 +52,7 @@ class Log:
         self._write(logging.ERROR, message, pairs)
 
     def exception(self, message: str, **pairs: object) -> None:
-        """Like `error`, with the traceback of the exception being handled."""
+        """Log an error with the traceback of the exception being handled."""
         self._write(logging.ERROR, message, pairs, traceback=True)
 
     def failure(self, message: str, error: BaseException, **pairs: object) -> None:

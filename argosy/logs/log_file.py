@@ -14,8 +14,7 @@ KEPT_FILES = 3
 
 
 class LogFile(logging.Handler):
-    """A rotating log file that outlasts a full disk.
-
+    """A handler for a rotating log file that keeps working after the disk has been full.
     The standard library's handler raises if it cannot create its file, and prints a traceback for every lost line.
     """
 

@@ -162,7 +162,7 @@ class _Azure(_Service):
 
 
 CLOUDS: Final[dict[str, type[_Aws | _Gce | _Azure]]] = {"aws": _Aws, "gce": _Gce, "azure": _Azure}
-"""The implementations, keyed by the values of the autoscaler's `--cloud-provider`."""
+"""The metadata client class for each cloud, keyed by the values of the autoscaler's `--cloud-provider`."""
 
 
 def check(cloud: str, url: str) -> None:

@@ -34,7 +34,7 @@ def node_user(node: str) -> str:
 
 
 def new(signer: str, request: bytes) -> JsonObject:
-    """Return a CSR object for the CLIENT or SERVING signer. `request` is a PEM-encoded PKCS #10 request."""
+    """Return a CSR object for the kubelet client or serving signer. `request` is a PEM-encoded PKCS #10 request."""
     return {
         "apiVersion": f"{GROUP}/v1",
         "kind": "CertificateSigningRequest",

@@ -21,8 +21,8 @@ INGRESS_SLICES: Final = (INGRESS_SLICE, f"{INGRESS_SLICE}-2")
 TRIGGER_ANNOTATION: Final = "endpoints.kubernetes.io/last-change-trigger-time"
 """The time of the event that made a controller last change the slice."""
 CLIENTS_ANNOTATION: Final = "argosy.dev/client-addresses"
-"""On a built-in slice, the source addresses that only this service uses to connect to pods. Network policies identify
-the service by them.
+"""The annotation on a built-in service's EndpointSlice that lists the source addresses from which only that service
+connects to pods. Network policies identify the service by them.
 """
 
 

@@ -20,11 +20,13 @@ FINALIZER: Final = "service.kubernetes.io/load-balancer-cleanup"
 EXCLUDE_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
 RANGES_ANNOTATION: Final = "service.beta.kubernetes.io/load-balancer-source-ranges"
 NODE_ANNOTATION: Final = "argosy.dev/load-balancer-node"
-"""On a Service, the node that serves the address: `-NODE` if it must release it, and empty if none is assigned."""
+"""The Service annotation that names the node serving its address. It is `-NODE` if that node must release the
+address, and empty if no node is assigned.
+"""
 HELD_ANNOTATION: Final = "argosy.dev/load-balancer-addresses"
-"""On a Lease, the comma-separated addresses that its node holds."""
+"""The Lease annotation that lists, separated by commas, the addresses that its node holds."""
 SEEN_ANNOTATION: Final = "argosy.dev/load-balancer-seen"
-"""On a Lease, the latest Service resourceVersion that its node had seen when it renewed."""
+"""The Lease annotation with the latest Service resourceVersion that its node had seen when it renewed."""
 LEASE_NAMESPACE: Final = "kube-node-lease"
 LEASE_SUFFIX: Final = ".load-balancer"
 FENCE_S: Final = 3

@@ -74,7 +74,7 @@ class Requirement:
 
 @dataclass(frozen=True)
 class Selector:
-    """Requirements that must all match. With none it matches everything, unless `nothing` is set."""
+    """A label selector: requirements that must all match. With none it matches everything, unless `nothing` is set."""
 
     requirements: tuple[Requirement, ...] = ()
     nothing: bool = False

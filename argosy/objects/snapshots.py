@@ -19,22 +19,23 @@ CLASSES: Final = "volumesnapshotclasses"
 _PREFIX: Final = "snapshot.storage.kubernetes.io/"
 DEFAULT_CLASS: Final = _PREFIX + "is-default-class"
 BEING_DELETED: Final = _PREFIX + "volumesnapshot-being-deleted"
-"""An annotation on a content whose VolumeSnapshot has released it."""
+"""An annotation on a VolumeSnapshotContent whose VolumeSnapshot has released it."""
 MANAGED_BY: Final = _PREFIX + "managed-by"
-"""A label on a content that names the node holding its data."""
+"""A label on a VolumeSnapshotContent that names the node holding its data."""
 CONTENT_PROTECTION: Final = _PREFIX + "volumesnapshotcontent-bound-protection"
 BOUND_PROTECTION: Final = _PREFIX + "volumesnapshot-bound-protection"
 SOURCE_PROTECTION: Final = _PREFIX + "volumesnapshot-as-source-protection"
 CLAIM_PROTECTION: Final = _PREFIX + "pvc-as-source-protection"
 
 ORIGIN: Final = "argosy.io/copy-of"
-"""On a PVC, the PersistentVolume or VolumeSnapshotContent that its data source resolves to."""
+"""The PVC annotation that names the PersistentVolume or VolumeSnapshotContent that its data source resolves to."""
 CLONING_PROTECTION: Final = "argosy.io/cloning-protection"
 """The finalizer on a PVC that is being cloned. It differs from external-provisioner's, which the provisioners of
 other drivers would remove.
 """
 HAS_SNAPSHOTS: Final = "argosy.io/has-snapshots"
-"""Marks a Node that some content is labelled with. Only the kubelets of such nodes watch contents."""
+"""Marks a Node that holds the data of a VolumeSnapshotContent. Only the kubelets of such nodes watch that resource.
+"""
 
 FROM_CLAIM: Final = ("", "PersistentVolumeClaim")
 FROM_SNAPSHOT: Final = (GROUP, "VolumeSnapshot")
@@ -55,22 +56,22 @@ def source_keys(claim: JsonObject, kind: tuple[str, str]) -> list[str]:
 
 
 def source(obj: JsonObject, field: str) -> str:
-    """Return a field of `spec.source` of a snapshot or content, or "" if it is unset."""
+    """Return a field of `spec.source` of a VolumeSnapshot or VolumeSnapshotContent, or "" if it is unset."""
     return str((meta.spec(obj).get("source") or {}).get(field) or "")
 
 
 def is_ready(obj: JsonObject) -> bool:
-    """Return whether a snapshot or content is ready to use."""
+    """Return whether a VolumeSnapshot or VolumeSnapshotContent is ready to use."""
     return meta.status(obj).get("readyToUse") is True
 
 
 def error_message(obj: JsonObject) -> str:
-    """Return the error message in the status of a snapshot or content, or ""."""
+    """Return the error message in the status of a VolumeSnapshot or VolumeSnapshotContent, or ""."""
     return str((meta.status(obj).get("error") or {}).get("message") or "")
 
 
 def content_name(snapshot: JsonObject) -> str:
-    """Return the name of the content that a snapshot is bound to, requests, or will be given."""
+    """Return the name of the VolumeSnapshotContent that a snapshot is bound to, requests, or will be given."""
     bound = meta.status(snapshot).get("boundVolumeSnapshotContentName")
     return str(bound or source(snapshot, "volumeSnapshotContentName") or f"snapcontent-{meta.uid(snapshot)}")
 
@@ -88,24 +89,24 @@ def is_bound_to(content: JsonObject, snapshot: JsonObject) -> bool:
 
 
 def is_released(content: JsonObject) -> bool:
-    """Return whether a content is being deleted and no snapshot holds it, so its driver may remove the data."""
+    """Return whether a VolumeSnapshotContent is being deleted and no snapshot holds it, so its data may be removed."""
     return meta.is_deleting(content) and (
         BEING_DELETED in meta.annotations(content) or not reference(content).get("uid")
     )
 
 
 def is_local(content: JsonObject) -> bool:
-    """Return whether a content or VolumeSnapshotClass belongs to the local-path driver."""
+    """Return whether a VolumeSnapshotContent or VolumeSnapshotClass belongs to the local-path driver."""
     return bool((meta.spec(content) or content).get("driver") == storage.LOCAL_PATH_PROVISIONER)
 
 
 def local_node(content: JsonObject) -> str:
-    """Return the node that holds a local-path content's data, or "" for other drivers."""
+    """Return the node that holds a local-path VolumeSnapshotContent's data, or "" for other drivers."""
     return meta.labels(content).get(MANAGED_BY, "") if is_local(content) else ""
 
 
 def handle(content: JsonObject) -> str:
-    """Return the driver's handle for a content. For local-path this is `NODE/DIRECTORY`."""
+    """Return the driver's handle for a VolumeSnapshotContent. For local-path this is `NODE/DIRECTORY`."""
     return source(content, "snapshotHandle") or str(meta.status(content).get("snapshotHandle") or "")
 
 

@@ -15,7 +15,7 @@ _FIX: Final = "; to fix it, run on the node: "
 
 
 def with_fix(cause: str, command: str) -> str:
-    """Return one line of the condition's message."""
+    """Format a network problem and the command that fixes it as one line of the NetworkUnavailable message."""
     return f"{cause}{_FIX}{command}"
 
 

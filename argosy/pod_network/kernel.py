@@ -24,7 +24,7 @@ Shown = dict[str, Any]
 
 
 class KernelError(UserError):
-    """A tool failed; the message says which, and what it printed."""
+    """A network tool such as `ip` or `nft` failed. The message names the tool and includes its output."""
 
 
 def run(arguments: Sequence[str], lines: Iterable[str] = ()) -> str:

@@ -25,7 +25,7 @@ LEAST_IPV6_MTU: Final = 1280
 
 @dataclass(frozen=True)
 class Peer:
-    """A node, or a control plane, which has no pods."""
+    """Another machine of the cluster: a node, or a control plane, which has no pod CIDRs."""
 
     addresses: tuple[Address, ...]
     pod_ranges: tuple[Range, ...] = ()

@@ -48,7 +48,7 @@ class PodRoutes:
         self._due.set()
 
     def notice(self, change: Change) -> None:
-        """Check the tunnel's rules if this change may have removed some."""
+        """Schedule a sync if a change to the nftables rules may have removed the tunnel's rules."""
         is_removed = change.is_removal and f"{change.family} {change.table}" == tunnel.TABLE
         if (is_removed or change == ANYTHING) and tunnel.is_there():
             self._due.set()

@@ -77,7 +77,9 @@ class Tunnel:
         """The path MTU to each remote endpoint for which a router has reported one."""
 
     def keep(self, plan: Plan, kernel: Kernel) -> bool:
-        """Sync everything but the routes, or raise KernelError. Return whether the device is new, so has none."""
+        """Sync the tunnel's device, endpoints and rules, but not its routes. Raises KernelError on failure.
+        Return whether the device was newly created, in which case it has no routes yet.
+        """
         end = self._own[0]
         versions = {item.version for item in self._own} | {pods.version for pods in plan.tunnelled}
         mtu = tunnel_mtu(self._path_mtu(plan, kernel), end.version, carries_ipv6=6 in versions)

@@ -57,7 +57,9 @@ def spawn(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
 
 
 def essential(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
-    """Start a task whose failure is logged and ends its `@owner`. It may return or be cancelled without harm."""
+    """Start a task whose failure is logged and cancels the enclosing `owner` function, which stops the component.
+    The task may return or be cancelled without harm.
+    """
     task = spawn(work, name)
     task.add_done_callback(_end_owner_on_failure)
     return task
@@ -88,7 +90,9 @@ async def restarting(loop: Callable[[], Awaitable[object]], name: str) -> None:
 
 
 def essential_callback(callback: Callable[P, None]) -> Callable[P, None]:
-    """Make the failure of a timer callback end its `@owner`. Use it where the callback sets its own next timer."""
+    """Wrap a timer callback so that its failure stops the component, like that of an essential task.
+    Use it where the callback sets its own next timer.
+    """
 
     @functools.wraps(callback)
     def call(*args: P.args, **kwargs: P.kwargs) -> None:

@@ -26,7 +26,7 @@ KEEPALIVE_S = 15.0
 """A call over a cut link fails after this long: the grpcio client's keepalive time plus its timeout."""
 
 Observer = Callable[[str, str, str, bytes], None]
-"""Receives the source host, target host, method and message. For a failed call, the message is the error."""
+"""A callback given the source host, target host, method and message. For a failed call, the message is the error."""
 
 log = logs.get("argosy.wire.memory")
 
@@ -280,7 +280,7 @@ class MemoryChannel:
         request: bytes | None,
         responses: Inbox | None = None,
     ) -> Exchange:
-        """Begin a call whose responses go to that inbox. Raises RpcError when the channel is closed."""
+        """Start a call whose responses go to the `responses` inbox. Raises RpcError if the channel is closed."""
         network = self._host.network
         if self._closed or self._host.dead:
             raise RpcError(Code.UNAVAILABLE, "channel is closed")
@@ -305,7 +305,7 @@ async def _feed(exchange: Exchange, requests: AsyncIterator[bytes]) -> None:
 
 
 class Lane:
-    """One direction of one call: first in, first out, late by the link's latency, held while it is cut."""
+    """A FIFO queue for one direction of a call. It adds the link's latency, and holds messages while it is cut."""
 
     __slots__ = ("_last_due", "_link", "_network", "_queue", "_timer")
 
@@ -356,7 +356,7 @@ class Lane:
 
 
 class Exchange:
-    """One call: its two lanes, the two inboxes at their ends, and the handler's task."""
+    """One simulated gRPC call, with a message queue for each direction and the handler's task."""
 
     def __init__(
         self,
@@ -381,7 +381,7 @@ class Exchange:
         self._timers: list[asyncio.TimerHandle] = []
         self.answered = False
         self.on_gone: Callable[[], None] | None = None
-        """For a stream in `MemoryServer.fed`: called when the client or the connection is gone."""
+        """Called when the client or the connection is gone, for a stream served by `MemoryServer.fed`."""
         self.method = ""
         network.exchanges[self.number] = self
 
@@ -525,7 +525,7 @@ class Exchange:
             yield message
 
     def put(self, message: bytes) -> bool:
-        """Send a message on a stream in `MemoryServer.fed`. Return False if the stream has ended."""
+        """Send a response from a handler in `MemoryServer.fed`. Return False if the stream has ended."""
         if self.answered:
             return False
         self._observe(self.server_host, self.client_host, message)

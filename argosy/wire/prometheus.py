@@ -80,9 +80,9 @@ class Prometheus:
         self._timeout_s = timeout_s
 
     async def series(self, selectors: Sequence[str], since_s: float, until_s: float) -> list[Shape]:
-        """Return the distinct shapes of the series that match any selector. Raises PrometheusError on failure.
-
-        The response is streamed, because a large server has a hundred megabytes of series but few shapes.
+        """Return each distinct metric name and set of label names among the series that match any selector.
+        The response is streamed, because a large server has a hundred megabytes of series but few such combinations.
+        Raises PrometheusError on failure.
         """
         query = urlencode([*(("match[]", item) for item in selectors), ("start", since_s), ("end", until_s)])
         shapes = Shapes()

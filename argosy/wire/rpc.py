@@ -22,7 +22,7 @@ log = logs.get("argosy.wire.rpc")
 MAX_MESSAGE_BYTES = 64 << 20
 
 Metadata = Mapping[str, "str | bytes"]
-"""Keys are lower case; a value is bytes exactly when its key ends in `-bin`."""
+"""gRPC metadata. Keys are lower case, and a value is bytes exactly when its key ends in `-bin`."""
 
 
 class Code(enum.IntEnum):
@@ -89,7 +89,7 @@ class Call:
 
 Unary = Callable[[bytes, Call], Awaitable[bytes]]
 Stream = Callable[[AsyncIterator[bytes], Call], AsyncIterator[bytes]]
-"""Any streaming call; a request that is not a stream arrives as an iterator of one message."""
+"""A handler for any streaming call. A single request arrives as an iterator of one message."""
 
 
 class Responder(Protocol):

@@ -13,7 +13,9 @@ from argosy.yaml_io import scalars
 from argosy.yaml_io.errors import YamlError
 
 MAX_DEPTH: Final = 240
-"""orjson writes at most 255 levels, and managedFields and lists add some to those of an object."""
+"""The maximum nesting depth. orjson writes at most 255 levels, and managedFields and lists add some to an object's
+own.
+"""
 MAX_NODES: Final = 1_000_000
 MAX_ALIASED_NODES: Final = 100_000
 MAX_ALIASED_CHARS: Final = 4 << 20
@@ -47,7 +49,7 @@ class Duplicate(NamedTuple):
 
 
 class Parsed(NamedTuple):
-    """One document."""
+    """One parsed YAML document, with its duplicate keys and the line numbers of its values."""
 
     data: Any
     duplicates: list[Duplicate]
@@ -80,7 +82,7 @@ class _Frame:
 
 
 class Builder:
-    """Takes the events of one input. `reader.parse` explains the options."""
+    """Builds JSON values from the parser events of one YAML input. `reader.parse` explains the options."""
 
     def __init__(self, *, as_written: bool, sort_keys: bool, with_positions: bool) -> None:
         self._as_written = as_written

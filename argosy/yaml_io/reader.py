@@ -117,7 +117,7 @@ def _parse_yaml(text: str, builder: Builder) -> Iterator[Parsed]:
 
 
 def _hint(lines: list[str]) -> str:
-    """Name what editors and web pages leave in the last of these lines, or the one before, that breaks YAML."""
+    """Return a hint if one of these lines has a common copy-and-paste mistake, such as a tab or a Markdown fence."""
     for line in reversed(lines):
         if line.lstrip(" ").startswith("\t"):
             return "; indent with spaces, not tabs"

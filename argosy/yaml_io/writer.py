@@ -14,11 +14,11 @@ import orjson
 
 _PLAIN: Final = re.compile(r"[A-Za-z_/$][ -~]*", re.ASCII)
 _DOUBTFUL: Final = re.compile(r": |:$| #|[\"'\\]| $")
-"""Text that cannot be anything but text; what is not sure is quoted."""
+"""Matches what could make an unquoted string ambiguous. Such strings are quoted."""
 _UNSEEN: Final = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
-"""What JSON lets stand in a text, and YAML does not."""
+"""Matches the characters that JSON allows unescaped in a string but YAML does not."""
 LONG_CHARS: Final = 256
-"""Texts from here on are not remembered."""
+"""The quoted form of a string is cached only if the string is shorter than this."""
 MAX_SIMPLE_KEY_CHARS: Final = 1000
 """YAML requires `? ` before a key of more than 1,024 characters."""
 _WORDS: Final = frozenset(("y", "n", "yes", "no", "on", "off", "true", "false", "null"))

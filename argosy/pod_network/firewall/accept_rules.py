@@ -22,7 +22,7 @@ Chains = Mapping[str, Sequence[str]]
 """Rules by chain, spelled as `iptables-save` prints them."""
 
 NODE: Final = "NODE"
-"""The owner of a node's chains. A machine has one node at most."""
+"""The part of a chain's name that marks it as a node's. A machine has one node at most."""
 BUILT_IN: Final = ("INPUT", "FORWARD", "OUTPUT")
 _UFW_JUMP: Final = re.compile(r"-j ufw6?-")
 _UFW_DEFAULT: Final = re.compile(r"-j ufw6?-after-logging-")
@@ -30,7 +30,9 @@ _UFW_DEFAULT: Final = re.compile(r"-j ufw6?-after-logging-")
 
 
 def server_owner(cluster: str) -> str:
-    """Return the owner of a control plane's chains. The name is hashed because chain names are short."""
+    """Return the part of a chain's name that marks it as this cluster's control plane's. It is a hash, because chain
+    names must be short.
+    """
     return hashlib.sha256(cluster.encode()).hexdigest()[:8].upper()
 
 
@@ -41,14 +43,14 @@ def chain_name(owner: str, built_in: str) -> str:
 
 @dataclass(frozen=True)
 class AcceptRules:
-    """The chains of one node or one control plane."""
+    """The iptables ACCEPT rules that one node or one control plane needs."""
 
     owner: str
     pod_cidrs: Sequence[str]
     ports: Sequence[tuple[str, int]]
     """The protocols and ports on this machine that its own pods may connect to."""
     own_cni: bool = True
-    """Another CNI plugin does not attach its pods to our bridge."""
+    """False if another CNI plugin is used, whose pods are not attached to Argosy's bridge."""
 
     def wanted(self, version: int) -> dict[str, list[str]]:
         """Return the rules for one IP version, by the built-in chain that leads to them."""
@@ -81,7 +83,7 @@ class AcceptRules:
         }
 
     def applied_to(self, table: FilterTable) -> dict[str, Sequence[str]]:
-        """Return the table's chains as they are after `ensure`."""
+        """Return the table's chains as they would be with these rules installed, without changing anything."""
         chains = dict(table.chains)
         for built_in, lines in self.wanted(table.version).items():
             name = chain_name(self.owner, built_in)

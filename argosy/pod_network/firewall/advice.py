@@ -25,13 +25,13 @@ def explain(blocks: Sequence[Block]) -> str:
 
 
 def commands(blocks: Sequence[Block]) -> list[str]:
-    """Return the shell commands that allow the blocked flows and nothing else from other machines."""
+    """Return the shell commands that allow the blocked traffic, without opening anything else to other machines."""
     found = _unique(command for block in blocks for command in _commands(block))
     return [*found, "firewall-cmd --reload"] if any(_manager(block) == FIREWALLD for block in blocks) else found
 
 
 def persistence_note(blocks: Sequence[Block]) -> str:
-    """Return a reminder for the commands whose effect ends with a reboot, or an empty string."""
+    """Return a reminder to save the suggested firewall rules if a reboot would lose them, or an empty string."""
     tools = {block.table.tool for block in blocks if not _manager(block)}
     places = _unique("/etc/nftables.conf" if tool == "nft" else "your saved iptables rules" for tool in sorted(tools))
     return f"Add the same rules to {' and '.join(places)} so that they survive a reload or reboot." if places else ""

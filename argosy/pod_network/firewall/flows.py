@@ -13,7 +13,7 @@ from argosy.pod_network.firewall.rules import Hook, Packet, Table, Value
 _NEVER_A_PEER: Final = {4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"), 6: ("::/8", "fe00::/7")}
 _EPHEMERAL_PORTS: Final = (32768, 60999)
 _ORDINARY_PORT: Final = 28080
-"""Stands for any port of a pod: a firewall has no reason to name it."""
+"""A sample port that represents any port of a pod. A firewall is unlikely to have a rule for it."""
 
 
 @dataclass(frozen=True)
@@ -23,7 +23,7 @@ class Link:
     address: str
     device: str
     peer_cidrs: tuple[str, ...]
-    """Where the cluster's other machines are, as far as this machine knows."""
+    """The CIDRs known to contain the cluster's other machines."""
     pod_cidr: str
 
     @property
@@ -38,20 +38,20 @@ class Flow:
     hook: str
     packet: Packet
     sources: tuple[str, ...] = ()
-    """For a port of this machine: the CIDRs to open it to."""
+    """The source CIDRs to open the port to, if the traffic is to a port of this machine."""
     protocol: str = ""
     port: int = 0
 
 
 @dataclass(frozen=True)
 class Block:
-    """A flow that a firewall is certain to drop."""
+    """A kind of cluster traffic that a firewall is certain to drop."""
 
     flow: Flow
     table: Table
     hook: Hook
     chain: str
-    """The chain with the rule or policy that drops it."""
+    """The chain whose rule or policy drops the traffic."""
 
 
 def pod_flows(link: Link) -> list[Flow]:
@@ -96,13 +96,13 @@ def to_port(link: Link, protocol: str, port: int, purpose: str, *, from_pods: bo
 
 
 def from_peer(flow: Flow, address: str) -> Flow:
-    """Narrow the connections to a port down to those of one machine."""
+    """Return a copy of a flow that covers only the connections from one machine's address."""
     packet = {**flow.packet, "saddr": [rules.addresses(address)]}
     return replace(flow, description=f"{flow.description} from {address}", packet=packet, sources=(address,))
 
 
 def blocked(flows: Iterable[Flow], tables: Sequence[Table]) -> list[Block]:
-    """Return a block for every chain that is certain to drop one of the flows."""
+    """Return the flows that the firewall tables are certain to drop, once for each chain that drops them."""
     return [
         Block(flow, table, hook, chain)
         for flow in flows

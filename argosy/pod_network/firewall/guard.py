@@ -24,19 +24,23 @@ from argosy.pod_network.kernel import KernelError
 log = logs.get("pod_network.firewall.guard")
 
 GATHER_S: Final = 0.1
-"""A firewall's reload is many changes in a row."""
+"""How long to wait for further changes before a check, because a firewall reload makes many in a row."""
 MIN_INTERVAL_S: Final = 1.0
 RETRY_S: Final = 3.0
-"""While something is wrong: a failed write is retried, and iptables-legacy does not announce every fix."""
+"""The check interval while there is a problem. Failed writes need a retry, and iptables-legacy does not report every
+fix.
+"""
 _BUSY_CHAINS: Final = ("KUBE-", "CNI-")
 """These change with Services and pods, and are not part of the host's firewall."""
 
 
 class Guard:
-    """Runs until it is cancelled. The rules stay in place after that."""
+    """Restores Argosy's firewall rules whenever another program removes them. The rules remain after it is cancelled."""
 
     def __init__(self, accept: AcceptRules, tables: Sequence[FixedTable] = (), node_ips: Sequence[str] = ()) -> None:
-        """With `node_ips`, it also checks that the host's firewall forwards the traffic of this node's pods."""
+        """Set up the guard. With `node_ips`, it also checks that the host's firewall forwards this node's pod
+        traffic.
+        """
         self._accept = accept
         self._tables = tables
         self._node_ips = node_ips
@@ -46,7 +50,7 @@ class Guard:
         """Why pods cannot reach the network, each with its fix, as of the last check."""
 
     def notice(self, change: Change) -> None:
-        """Schedule a check if the change may matter."""
+        """Schedule a check if a rule change may affect Argosy's tables or the host's firewall."""
         is_ours = any(table.name == f"{change.family} {change.table}" for table in self._tables)
         is_firewall = may_filter(change.family, change.table) and not change.chain.startswith(_BUSY_CHAINS)
         if change == ANYTHING or is_ours or is_firewall:
@@ -71,7 +75,7 @@ class Guard:
             await asyncio.sleep(GATHER_S)
 
     def check(self) -> list[str]:
-        """Restore what is missing, and return the problems that remain."""
+        """Restore any missing rules and tables, and return the problems that remain."""
         problems = []
         for table in self._tables:
             try:

@@ -16,8 +16,7 @@ from argosy.pod_network.kernel import show
 
 
 def links(addresses: Iterable[str], pod_cidrs: Sequence[str], peers: Sequence[str] = ()) -> list[Link]:
-    """Return the link of each of these addresses that this machine has. Raises KernelError.
-
+    """Return the device and subnet of each of these addresses that this machine has. Raises KernelError on failure.
     `peers` are the known addresses of other machines, which may be outside this machine's subnet.
     """
     (devices,) = show("ip", "addr show")

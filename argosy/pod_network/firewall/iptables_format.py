@@ -10,7 +10,7 @@ from argosy.pod_network.firewall import rules
 from argosy.pod_network.firewall.rules import UNKNOWN, Condition, Hook, Rule, Table, Value
 
 SERVICE_MARK: Final = "0x4000/0x4000"
-"""kube-proxy sets it on connections to Services only."""
+"""The mark that kube-proxy sets on connections to Services, and on no others."""
 _VERDICTS: Final = {
     "ACCEPT": rules.ACCEPT,
     "NFQUEUE": rules.ACCEPT,

@@ -15,7 +15,7 @@ from typing import Final
 Interval = tuple[int, int]
 """The first and the last of a range of ports or addresses."""
 Value = Interval | str
-"""A string in a condition may contain the wildcard `*`."""
+"""A port or address range, or a string. A string in a condition may contain the wildcard `*`."""
 Packet = Mapping[str, Sequence[Value]]
 """The values that each field of a connection's first packet may have. A missing field may have any value."""
 
@@ -68,7 +68,7 @@ class Hook:
     """A chain that the kernel passes packets to."""
 
     name: str
-    """`input`, `forward` or `output`."""
+    """The netfilter hook: `input`, `forward` or `output`."""
     chain: str
     policy: str
 
@@ -76,9 +76,9 @@ class Hook:
 @dataclass(frozen=True)
 class Table:
     tool: str
-    """The program that changes it, such as `nft` or `ip6tables-legacy`."""
+    """The program that manages the table, such as `nft` or `ip6tables-legacy`."""
     family: str
-    """`ip`, `ip6` or `inet`."""
+    """The address family: `ip`, `ip6` or `inet`."""
     name: str
     hooks: Sequence[Hook]
     chains: Mapping[str, Sequence[Rule]]

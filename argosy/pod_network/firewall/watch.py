@@ -35,7 +35,7 @@ _NETLINK_NO_ENOBUFS: Final = 5
 _SO_RCVBUFFORCE: Final = 33
 _SO_MEMINFO: Final = 55
 _MEMINFO: Final = struct.Struct("=32xI")
-"""Its ninth number counts the datagrams that were dropped."""
+"""The layout of SO_MEMINFO, whose ninth number counts the dropped datagrams."""
 _HEADER: Final = struct.Struct("=IHHIIB3x")
 """nlmsghdr and nfgenmsg."""
 _ATTRIBUTE: Final = struct.Struct("=HH")
@@ -44,7 +44,7 @@ _TABLE_ATTRIBUTE: Final = 1
 _ADDITIONS: Final = {0: 0, 3: 3, 6: 2, 9: 0, 12: 0}
 """The message types for a table, chain, rule, set and element, each with the attribute that names its chain."""
 _REMOVALS: Final = {2: 0, 5: 3, 8: 2, 11: 0, 14: 0, 26: 0, 27: 3, 28: 2, 29: 0, 30: 0}
-"""The same for `delete`, and then for `destroy`."""
+"""The message types and chain attributes as in `_ADDITIONS`, for `delete` and then for `destroy`."""
 _SO_GET_INFO: Final = 64
 _GET_INFO_BYTES: Final = 84
 
@@ -54,12 +54,12 @@ class Change:
     family: str
     table: str
     chain: str = ""
-    """Empty for a change to the table itself or to one of its sets."""
+    """The chain that changed, or empty for a change to the table itself or to one of its sets."""
     is_removal: bool = False
 
 
 ANYTHING: Final = Change("", "")
-"""Something may have changed: events were lost, or iptables-legacy was used."""
+"""Reported when any rule may have changed, because events were lost or iptables-legacy was used."""
 
 
 class RulesetWatch:

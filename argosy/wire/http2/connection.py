@@ -31,7 +31,9 @@ if TYPE_CHECKING:
 MAX_LONG: Final = 8
 """How many of a client's calls may be sending a first message larger than the initial window. Others wait."""
 MAX_LONG_ANSWERS: Final = 4
-"""How many calls of `Methods.long` a client may have in flight. Others wait until it has read a response."""
+"""How many calls with large responses (`Methods.long`) a client may have in flight. Others wait until it has read a
+response.
+"""
 MAX_FRAME_BYTES: Final = 128 << 10
 CONNECTION_WINDOW_BYTES: Final = 16 << 20
 MAX_UNSENT_BYTES: Final = 64 << 20
@@ -505,7 +507,9 @@ class Connection(asyncio.Protocol):
             self._service.changed()
 
     def has_place(self, stream: Exchange) -> bool:
-        """Try to reserve a slot for a call's large message. On False, its `credit` is called once one is free."""
+        """Try to reserve a slot for receiving a stream's large message, and return whether that succeeded.
+        If not, the stream is queued, and its `credit` is called once a slot is free.
+        """
         if stream in self._long:
             return True
         if len(self._long) >= MAX_LONG:

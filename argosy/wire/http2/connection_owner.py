@@ -22,7 +22,9 @@ class ConnectionOwner(ABC):
     most_streams = 1000
     """The limit on concurrent streams per connection."""
     slowness_s = 0.0
-    """How long a client may ignore a ping after its machine last acknowledged data, which it may be reading."""
+    """How long after its last TCP acknowledgment a client may leave a ping unanswered, because it may still be
+    reading.
+    """
 
     def __init__(self) -> None:
         self.connections: dict[Connection, None] = {}
@@ -36,7 +38,7 @@ class ConnectionOwner(ABC):
 
     @abstractmethod
     def accept(self, connection: Connection, stream_id: int, head: Any) -> Exchange | bytes:
-        """Return the exchange for a new stream, or a header block that is the complete response."""
+        """Return the handler object for a new stream, or an encoded header block that is the complete response."""
 
     def watch_over(self) -> None:
         """Check the connections for silent peers, now and periodically until `end`."""

@@ -159,7 +159,7 @@ def _text(data: bytes, at: int) -> tuple[bytes, int]:
 
 
 class HeadDecoder(Generic[H]):
-    """One connection's HPACK state."""
+    """Decodes one connection's header blocks with HPACK, and caches the parsed results."""
 
     def __init__(self, read: Callable[[Fields], H]) -> None:
         """`read` converts decoded fields to the form that the connection's owner needs."""

@@ -19,7 +19,7 @@ _ANSWER: Final = frames.frame(frames.PING, frames.ACK, 0, PROBE)
 
 
 class WindowProbes:
-    """The delayed ping acknowledgment of one connection."""
+    """Delays one connection's acknowledgments of the pings with which grpc-go estimates bandwidth."""
 
     __slots__ = ("_held", "_is_narrow", "_loop", "_write")
 
@@ -31,7 +31,7 @@ class WindowProbes:
         """Whether a window was exhausted since the last probe arrived."""
 
     def holds(self, payload: bytes) -> bool:
-        """Return whether this ping is held, in which case this object acknowledges it later."""
+        """Delay this ping's acknowledgment if possible. Return True if this object will send it later."""
         if payload != PROBE or self._held is not None:
             return False
         if self._is_narrow:

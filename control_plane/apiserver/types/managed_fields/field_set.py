@@ -18,7 +18,9 @@ from typing import Any
 import orjson
 
 Node = dict[str, Any]
-"""Maps path elements to child nodes. It uses `Any` because a recursive alias would need casts at every step."""
+"""A node of a field set's trie, which maps path elements to child nodes. It uses `Any` because a recursive alias
+would need casts at every step.
+"""
 
 SELF = "."
 LEAF: Node = {}

@@ -39,7 +39,8 @@ from argosy.objects.types import JsonObject
 __all__ = ["apply", "record"]
 
 ChangeIn = Callable[[str], Comparison | None]
-"""Returns a write's changes as seen in another apiVersion, or None if they are the same as in the written one."""
+"""A callback that returns a write's changed fields as seen in another apiVersion, or None if they are the same there.
+"""
 
 
 def same_in_all(_api_version: str) -> None:

@@ -51,7 +51,9 @@ def json_number(value: float) -> float:
 
 
 def special(form: Form, data: bytes) -> Json:
-    """Decode a special message to its JSON value, or None if it is unset. Raises ProtobufError if malformed."""
+    """Decode a message with its own JSON form, such as a Time or Quantity. Return None if it is unset.
+    Raises ProtobufError if it is malformed.
+    """
     match form:
         case Form.QUANTITY:
             return next((text(raw) for number, wire, _, raw in fields(data) if number == 1 and wire == LENGTH), "0")
@@ -139,7 +141,7 @@ def _decimal(value: int, unit: int) -> str:
 
 
 def special_bytes(form: Form, value: Any) -> bytes:
-    """Encode a JSON value as a special message, reversing `special`. Raises ValueError or TypeError if invalid."""
+    """Encode a JSON value as a Time, Quantity or similar message. Raises ValueError or TypeError if it is invalid."""
     if value is None:
         return special_zero(form)
     match form:
@@ -160,7 +162,7 @@ def special_bytes(form: Form, value: Any) -> bytes:
 
 
 def special_zero(form: Form) -> bytes:
-    """Return the encoding of an unset special message that Go holds by value."""
+    """Return the encoding of an unset Time, Quantity or similar message that Go holds by value."""
     match form:
         case Form.QUANTITY:
             return length_delimited(1, b"0")

@@ -99,7 +99,7 @@ _BY_FORM: Final[dict[Form, JsonObject]] = {
 
 
 class Definitions:
-    """Builds definitions by name. They share their parts and must not be changed."""
+    """Builds the OpenAPI definitions of built-in types by name. The results share parts and must not be changed."""
 
     def __init__(self, *, descriptions: bool) -> None:
         self._descriptions = descriptions

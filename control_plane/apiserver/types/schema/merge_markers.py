@@ -148,9 +148,9 @@ def _flatten(tables: dict[str, tuple[tuple[str, JsonObject], ...]]) -> Iterator[
 
 
 FIELDS: Final = dict(_flatten(_FIELD_ROWS))
-"""Markers by `table.Type.field`."""
+"""The `x-kubernetes-*` merge extensions of fields, keyed by `table.Type.field`."""
 TYPES: Final = dict(_flatten(_TYPE_ROWS))
-"""Markers by `table.Type`."""
+"""The `x-kubernetes-*` merge extensions of types, keyed by `table.Type`."""
 
 
 def of_field(owner: str, name: str, *, is_list: bool) -> JsonObject:
