@@ -32,7 +32,7 @@ def advice() -> str:
     if "cel_expr_python" in lacking and (reason := _why_no_wheel()):
         return reason
     return (
-        f"this Argosy has the SDK only, without what clusters need ({', '.join(lacking)}): "
+        f"only the Argosy SDK is installed, and clusters need more packages ({', '.join(lacking)}): "
         f"{install_command('cluster')}"
     )
 
@@ -77,4 +77,6 @@ def check_cloud(name: str) -> None:
         except ModuleNotFoundError:
             is_there = False
         if not is_there:
-            raise ValueError(f"this Argosy lacks that cloud's library ({module}): {install_command(name)}")
+            raise ValueError(
+                f"the library for this cloud provider is not installed ({module}): {install_command(name)}"
+            )

@@ -66,7 +66,10 @@ def which(cluster: str) -> str:
 
 def anew(cluster: str) -> str:
     """Return the advice to show when an existing cluster cannot be changed as requested."""
-    return f"another --name makes a new one, and `argosy down{which(cluster)}` deletes this one with all its data"
+    return (
+        f"use another --name to create a new cluster, or run `argosy down{which(cluster)}` to delete this one "
+        "and all its data"
+    )
 
 
 def kubeconfigs(environment: Mapping[str, str]) -> list[str]:

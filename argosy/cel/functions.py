@@ -122,7 +122,7 @@ def _from_amount(amount: Any) -> Json:
 def _address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
     found = ipaddress.ip_address(text)
     if getattr(found, "scope_id", None) or getattr(found, "ipv4_mapped", None):
-        raise ValueError(f"{text} is no plain address")
+        raise ValueError(f"{text} must not have a zone or be an IPv4-mapped IPv6 address")
     return found
 
 
@@ -136,7 +136,7 @@ def _of_ip(value: Json) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
 
 def _network(text: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
     if "/" not in text:
-        raise ValueError(f"{text} is no CIDR")
+        raise ValueError(f"{text} is not a CIDR")
     return ipaddress.ip_network(text, strict=False)
 
 

@@ -19,7 +19,7 @@ def parse(text: str) -> Key:
     """Return the sort key of a semantic version. Raises ValueError if it is invalid."""
     match = _VERSION.fullmatch(text)
     if match is None:
-        raise ValueError(f"{text!r} is no semantic version")
+        raise ValueError(f"{text!r} is not a semantic version")
     earlier = tuple(
         (False, int(part), "") if part.isdecimal() else (True, 0, part)
         for part in (match[4] or "").split(".")

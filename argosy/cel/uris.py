@@ -43,7 +43,7 @@ class Uri:
 def parse(text: str) -> Uri:
     """Parse an absolute URI or an absolute path. Raises ValueError if it is invalid."""
     if not text or any(char < " " or char == "\x7f" for char in text):
-        raise ValueError(f"{text!r} is no URI")
+        raise ValueError(f"{text!r} is not a URI")
     scheme, rest = "", text
     if text.startswith(":"):
         raise ValueError("missing protocol scheme")

@@ -81,7 +81,11 @@ class StatusServer:
             try:
                 context = self._tls() if self._tls is not None else None
             except OSError as error:
-                log.error("nothing is served: its certificate cannot be read", address=self._address, error=error)
+                log.error(
+                    "cannot serve health and metrics: the certificate cannot be read",
+                    address=self._address,
+                    error=error,
+                )
                 return
             server = await asyncio.start_server(self._serve, sock=listener, ssl=context, limit=MAX_HEAD_BYTES)
             async with server:
@@ -101,7 +105,7 @@ class StatusServer:
                 )
             except OSError as error:
                 if not told:
-                    log.warning("cannot listen, tried again", address=self._address, error=error)
+                    log.warning("cannot listen, will retry", address=self._address, error=error)
                 told = True
                 await asyncio.sleep(BIND_RETRY_S)
             else:
@@ -137,7 +141,7 @@ class StatusServer:
                 async with asyncio.timeout(ANSWER_TIMEOUT_S):
                     answer = await self._answer(request)
             except TimeoutError:
-                answer = StatusResponse(504, b"it took too long\n")
+                answer = StatusResponse(504, b"the request timed out\n")
             except Exception:
                 log.exception("a request failed", path=request.path)
                 answer = StatusResponse(500, b"Internal Server Error\n")

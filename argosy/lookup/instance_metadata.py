@@ -87,11 +87,11 @@ class _Service:
         try:
             response = await self._http.send(Request(method, self._url + path, headers), timeout_s=TIMEOUT_S)
         except HttpError as error:
-            raise MetadataError(f"the cloud's metadata service cannot be asked: {error}") from None
+            raise MetadataError(f"cannot reach the cloud's metadata service: {error}") from None
         if response.status == 404 and optional:
             return ""
         if response.status != 200:
-            raise self._strange(f"{path} has HTTP status {response.status}")
+            raise self._strange(f"{path} returned HTTP status {response.status}")
         return response.body.decode(errors="replace").strip()
 
     def _fields(self, text: str, *names: str) -> list[Any]:
@@ -103,7 +103,7 @@ class _Service:
                 for part in name.split("."):
                     value = value[part]
             except (ValueError, KeyError, TypeError):
-                raise self._strange(f"its answer has no {name}") from None
+                raise self._strange(f"the response has no {name}") from None
             found.append(value)
         return found
 
@@ -168,11 +168,11 @@ CLOUDS: Final[dict[str, type[_Aws | _Gce | _Azure]]] = {"aws": _Aws, "gce": _Gce
 def check(cloud: str, url: str) -> None:
     """Raise ValueError if the cloud is unknown or the metadata URL is invalid."""
     if cloud not in CLOUDS:
-        raise ValueError(f"there is no cloud {cloud!r}; there are: {', '.join(CLOUDS)}")
+        raise ValueError(f"unknown cloud {cloud!r}; supported clouds: {', '.join(CLOUDS)}")
     try:
         parse_url(url)
     except ValueError:
-        raise ValueError(f"--metadata-url {url}: a URL such as {URL} is wanted") from None
+        raise ValueError(f"--metadata-url {url}: expected a URL such as {URL}") from None
 
 
 def service(cloud: str, http: HttpClient, url: str) -> Metadata:

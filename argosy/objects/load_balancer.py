@@ -104,7 +104,7 @@ class Pool:
             if network.version == 6:
                 self._last = min(self._last, self._first + MAX_POOL - 1)
         if not 0 <= self._last - self._first < MAX_POOL:
-            raise ValueError(f"{text}: between 1 and {MAX_POOL} addresses")
+            raise ValueError(f"{text}: a pool must have between 1 and {MAX_POOL} addresses")
 
     def __contains__(self, text: str) -> bool:
         try:

@@ -74,7 +74,7 @@ class Requirement:
 
 @dataclass(frozen=True)
 class Selector:
-    """A label selector: requirements that must all match. With none it matches everything, unless `nothing` is set."""
+    """A label selector, whose requirements must all match. An empty one matches all, unless `nothing` is set."""
 
     requirements: tuple[Requirement, ...] = ()
     nothing: bool = False
@@ -275,6 +275,6 @@ def from_object(selector: JsonObject | None) -> Selector:
             raise SelectorError(f'"{expression.get("operator")}" is not a valid label selector operator')
         values = frozenset(expression.get("values") or ())
         if bool(values) != (operator in (Operator.IN, Operator.NOT_IN)):
-            raise SelectorError(f"values of operator {expression['operator']} are wrong")
+            raise SelectorError(f"invalid values for operator {expression['operator']}")
         requirements.append(Requirement(str(expression.get("key", "")), operator, values))
     return Selector(tuple(sorted(requirements, key=lambda item: item.key)))

@@ -40,5 +40,5 @@ def go_text(seconds: float) -> str:
 def parse_rfc3339(text: str) -> float:
     """Parse a metav1.Time or MicroTime into Unix seconds. Raises ValueError if it is invalid."""
     if _RFC3339.fullmatch(text) is None:
-        raise ValueError(f"no time of RFC 3339: {text!r}")
+        raise ValueError(f"not an RFC 3339 timestamp: {text!r}")
     return datetime.fromisoformat(text).timestamp()

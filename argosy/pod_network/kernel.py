@@ -58,7 +58,7 @@ def show(tool: str, *commands: str) -> list[list[Shown]]:
     try:
         return [json.loads(line) for line in printed.splitlines() if line]
     except ValueError as error:
-        raise KernelError(f"{tool} {commands[0]}: what it prints is no JSON: {error}") from None
+        raise KernelError(f"{tool} {commands[0]}: the output is not valid JSON: {error}") from None
 
 
 class Kernel:

@@ -17,7 +17,7 @@ KERNEL_LACKS: Final = "argosy.dev/kernel-lacks"
 """An annotation on nodes that use a third-party CNI plugin: the missing `FEATURES`, separated by commas."""
 FEATURES: Final = {
     "VXLAN": ("CONFIG_VXLAN", "the tunnels of flannel, Cilium and calico-vxlan.yaml"),
-    "IPIP": ("CONFIG_NET_IPIP", "the tunnel of calico.yaml; calico-vxlan.yaml does without"),
+    "IPIP": ("CONFIG_NET_IPIP", "the tunnel of calico.yaml; calico-vxlan.yaml does not need it"),
     "Geneve": ("CONFIG_GENEVE", "Cilium's tunnel-protocol geneve"),
     "WireGuard": ("CONFIG_WIREGUARD", "encryption by Calico, Cilium or flannel"),
     "IPVS": ("CONFIG_IP_VS", "kube-proxy's mode ipvs, and kube-router"),

@@ -66,7 +66,7 @@ class PodRoutes:
                 wait_s = LOOK_AFTER_S if looks_after or tunnel.is_there() else None
                 retry_s = RETRY_MIN_S
             except KernelError as error:
-                log.warning("routes to other nodes are not complete", error=error)
+                log.warning("cannot set up all routes to other nodes", error=error)
                 failed(str(error))
                 wait_s, retry_s = retry_s, min(2 * retry_s, LOOK_AFTER_S)
             with contextlib.suppress(TimeoutError):

@@ -26,7 +26,7 @@ ANSWERS: Final = 184
 """The routing table for replies, and the priority of the rule that selects it."""
 MARK: Final = 0x20000
 TABLE: Final = "inet argosy-tunnel"
-MISSING: Final = "this kernel lacks VXLAN (CONFIG_VXLAN), which pods of other segments are reached by"
+MISSING: Final = "this kernel does not support VXLAN (CONFIG_VXLAN), which is needed to reach pods on other subnets"
 _NO_RULES: Final = (f"add table {TABLE}", f"delete table {TABLE}")
 _RULES: Final = """table {table} {{
   set members {{ type ipv{version}_addr; elements = {{ {members} }} }}

@@ -117,7 +117,7 @@ class Response:
                 while left > 0:
                     data = await self._reader.read(min(left, CHUNK_BYTES))
                     if not data:
-                        raise HttpFailure("the answer breaks off")
+                        raise HttpFailure("the response is truncated")
                     left -= len(data)
                     self._finished = left == 0
                     yield data
@@ -126,7 +126,7 @@ class Response:
                 while data := await self._reader.read(CHUNK_BYTES):
                     yield data
         except (ValueError, asyncio.IncompleteReadError, asyncio.LimitOverrunError) as error:
-            raise HttpFailure(f"the answer breaks off: {error}") from None
+            raise HttpFailure(f"the response is truncated: {error}") from None
 
     async def _read_chunks(self) -> AsyncIterator[bytes]:
         while True:
@@ -138,7 +138,7 @@ class Response:
             while size > 0:
                 data = await self._reader.read(min(size, CHUNK_BYTES))
                 if not data:
-                    raise HttpFailure("the answer breaks off")
+                    raise HttpFailure("the response is truncated")
                 size -= len(data)
                 yield data
             await self._reader.readexactly(2)
@@ -149,7 +149,7 @@ class Response:
         async for chunk in self.body():
             parts += chunk
             if len(parts) > max_bytes:
-                raise AnswerTooLarge(f"the answer is larger than {max_bytes} bytes")
+                raise AnswerTooLarge(f"the response is larger than {max_bytes} bytes")
         return bytes(parts)
 
     async def text(self) -> str:
@@ -213,7 +213,7 @@ def request_head(target: Target, method: str, path: str, headers: HeaderList = (
     """
     for text in (method, path, *(part for pair in headers for part in pair)):
         if any(char in text for char in "\r\n\0"):
-            raise HttpFailure("a line break in a request")
+            raise HttpFailure("the request line or a header contains a line break or NUL")
     given = {name.lower() for name, _ in headers}
     lines = [f"{method} {path} HTTP/1.1"]
     if "host" not in given:
@@ -274,11 +274,11 @@ async def exchange(
             sending.cancel()
         writer.close()
         if isinstance(error, TimeoutError):
-            raise HttpFailure("no answer in time") from None
+            raise HttpFailure("timed out waiting for a response") from None
         if isinstance(error, asyncio.IncompleteReadError) and not error.partial:
             raise NoAnswer("EOF") from None
         if isinstance(error, asyncio.IncompleteReadError | asyncio.LimitOverrunError | ValueError):
-            raise HttpFailure("the answer is not HTTP") from None
+            raise HttpFailure("the response is not valid HTTP") from None
         if isinstance(error, ConnectionError):
             raise NoAnswer(message_of(error)) from None
         if isinstance(error, OSError) and not isinstance(error, HttpFailure):

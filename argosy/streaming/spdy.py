@@ -136,7 +136,7 @@ class Codec:
             size = second & 0xFFFFFF
             control = bool(first >> 31)
             if control and size > MAX_CONTROL_BYTES:
-                raise SpdyError(f"control frame of {size} bytes")
+                raise SpdyError(f"control frame of {size} bytes is too large")
             if len(self._buffer) < 8 + size:
                 return
             body = bytes(self._buffer[8 : 8 + size])
@@ -144,12 +144,12 @@ class Codec:
             flags = second >> 24
             if not control:
                 if not first:
-                    raise SpdyError("data on stream 0")
+                    raise SpdyError("data frame on stream 0")
                 yield Data(first, body, bool(flags & FLAG_FIN))
                 continue
             version, kind = (first >> 16) & 0x7FFF, first & 0xFFFF
             if version != 3:
-                raise SpdyError(f"version {version}")
+                raise SpdyError(f"unsupported SPDY version {version}")
             frame = self._control(kind, flags, body)
             if frame is not None:
                 yield frame
@@ -191,10 +191,10 @@ class Codec:
         except zlib.error as error:
             raise SpdyError(f"headers cannot be decompressed: {error}") from None
         if len(plain) > MAX_HEADER_BYTES or self._decompress.unconsumed_tail:
-            raise SpdyError(f"headers of more than {MAX_HEADER_BYTES} bytes")
+            raise SpdyError(f"headers are larger than {MAX_HEADER_BYTES} bytes")
         count, position = _number(plain, 0)
         if count > MAX_HEADERS:
-            raise SpdyError(f"{count} headers")
+            raise SpdyError(f"too many headers: {count}")
         headers: dict[str, str] = {}
         for _ in range(count):
             name, position = _text(plain, position)
@@ -206,7 +206,7 @@ class Codec:
         match frame:
             case Data(stream, data, fin):
                 if len(data) > MAX_DATA_BYTES:
-                    raise ValueError(f"data frame of {len(data)} bytes")
+                    raise ValueError(f"data frame of {len(data)} bytes is too large")
                 return struct.pack(">II", stream, fin << 24 | len(data)) + data
             case SynStream(stream, headers, fin, unidirectional, priority):
                 flags = FLAG_FIN * fin | FLAG_UNIDIRECTIONAL * unidirectional
@@ -243,18 +243,18 @@ def _pack(kind: int, flags: int, body: bytes) -> bytes:
 def _id(stream: int) -> int:
     stream &= 0x7FFFFFFF
     if not stream:
-        raise SpdyError("stream 0")
+        raise SpdyError("invalid stream ID 0")
     return stream
 
 
 def _number(data: bytes, position: int) -> tuple[int, int]:
     if position + 4 > len(data):
-        raise SpdyError("headers end early")
+        raise SpdyError("truncated headers")
     return int.from_bytes(data[position : position + 4], "big"), position + 4
 
 
 def _text(data: bytes, position: int) -> tuple[str, int]:
     size, position = _number(data, position)
     if position + size > len(data):
-        raise SpdyError("headers end early")
+        raise SpdyError("truncated headers")
     return data[position : position + size].decode("utf-8", "replace"), position + size

@@ -142,7 +142,7 @@ class StreamHttp:
             async with asyncio.timeout(timeout_s):
                 return await self._exchange(request, tls, _Body(max_body_bytes, into), server_name)
         except TimeoutError:
-            raise NoTime(f"{request.url}: no answer within {timeout_s:g} s") from None
+            raise NoTime(f"{request.url}: no response within {timeout_s:g} s") from None
         except (OSError, ssl.SSLError, asyncio.IncompleteReadError, asyncio.LimitOverrunError, ValueError) as error:
             raise HttpError(f"{request.url}: {reason(error)}") from None
 
@@ -192,7 +192,7 @@ def _head(request: Request, target: str, host: str) -> bytes:
         headers["content-length"] = str(len(request.body))
     lines = [f"{request.method} {target} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items())]
     if any("\r" in line or "\n" in line for line in lines):
-        raise ValueError("a line break in the request's head")
+        raise ValueError("the request line or a header contains a line break")
     return ("\r\n".join(lines) + "\r\n\r\n").encode("latin-1")
 
 
@@ -293,7 +293,7 @@ class MemoryHttp:
             async with asyncio.timeout(timeout_s):
                 response = await handler(request)
         except TimeoutError:
-            raise NoTime(f"{request.url}: no answer within {timeout_s:g} s") from None
+            raise NoTime(f"{request.url}: no response within {timeout_s:g} s") from None
         if into is None:
             return Response(response.status, response.headers, response.body[:max_body_bytes])
         try:

@@ -78,7 +78,7 @@ class PooledHttp:
             async with asyncio.timeout(timeout_s):
                 return await self._send(request, tls, max_body_bytes, server_name, into)
         except TimeoutError:
-            raise NoTime(f"{request.url}: no answer within {timeout_s:g} s") from None
+            raise NoTime(f"{request.url}: no response within {timeout_s:g} s") from None
         except DialFailure as error:
             raise DialError(f"{request.url}: {error}") from None
         except (OSError, ValueError) as error:

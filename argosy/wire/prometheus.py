@@ -89,7 +89,7 @@ class Prometheus:
         answer = await self._send(f"/api/v1/series?{query}", SERIES_TIMEOUT_S, shapes.feed)
         if not shapes.begun:
             _data(answer.status, shapes.rest)
-            raise PrometheusError("the answer to a series request is no list")
+            raise PrometheusError("the response to a series request is not a list")
         return list(shapes.found)
 
     async def query(self, promql: str, at_s: float, more: Mapping[str, str] | None = None) -> list[Value]:
@@ -101,7 +101,7 @@ class Prometheus:
             f"/api/v1/query?{urlencode({'query': promql, 'time': f'{at_s:.3f}', **(more or {})})}"
         )
         if not isinstance(found, dict) or found.get("resultType") not in ("vector", "scalar"):
-            raise PrometheusError(f"the query {promql} gives neither a vector nor a number")
+            raise PrometheusError(f"the query {promql} returned neither a vector nor a scalar")
         try:
             if found["resultType"] == "scalar":
                 at, text = found["result"]
@@ -112,12 +112,12 @@ class Prometheus:
                 for at, text in (item["value"],)
             ]
         except (KeyError, TypeError, ValueError, AttributeError) as error:
-            raise PrometheusError(f"the answer to {promql} cannot be read: {error!r}") from None
+            raise PrometheusError(f"cannot parse the response to {promql}: {error!r}") from None
 
     async def _ask(self, path: str) -> object:
         answer = await self._send(path, self._timeout_s)
         if len(answer.body) >= MAX_ANSWER_BYTES:
-            raise PrometheusError(f"the answer is larger than {MAX_ANSWER_BYTES >> 20} MiB: ask for fewer series")
+            raise PrometheusError(f"the response is larger than {MAX_ANSWER_BYTES >> 20} MiB: select fewer series")
         return _data(answer.status, answer.body)
 
     async def _send(self, path: str, timeout_s: float, into: Sink | None = None) -> Response:
@@ -141,7 +141,7 @@ def _data(status: int, body: bytes) -> object:
         answer = orjson.loads(body)
         said, data = answer.get("status"), answer.get("data")
     except (ValueError, AttributeError):
-        raise PrometheusError(f"status {status}, and the answer is no JSON object") from None
+        raise PrometheusError(f"status {status}, and the response is not a JSON object") from None
     if said != "success":
         raise PrometheusError(f"status {status}: {answer.get('error') or 'no reason given'}")
     return data
@@ -168,4 +168,6 @@ class Shapes:
             at = match.end()
         self.rest = self.rest[at:]
         if len(self.rest) > MAX_SERIES_BYTES:
-            raise ValueError(f"a series of more than {MAX_SERIES_BYTES >> 20} MiB, or no list of series")
+            raise ValueError(
+                f"a series is larger than {MAX_SERIES_BYTES >> 20} MiB, or the response is not a list of series"
+            )

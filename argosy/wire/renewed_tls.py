@@ -52,7 +52,7 @@ class RenewedContext(ssl.SSLContext):
         except OSError as error:
             log.warning("a renewed certificate cannot be used", file=self._files[0], error=error)
         else:
-            log.info("renewed certificate", file=self._files[0])
+            log.info("loaded a renewed certificate", file=self._files[0])
 
 
 def stamps(*paths: str) -> tuple[object, ...]:

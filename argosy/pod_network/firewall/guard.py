@@ -35,7 +35,7 @@ _BUSY_CHAINS: Final = ("KUBE-", "CNI-")
 
 
 class Guard:
-    """Restores Argosy's firewall rules whenever another program removes them. The rules remain after it is cancelled."""
+    """Restores Argosy's firewall rules when another program removes them. The rules remain after it is cancelled."""
 
     def __init__(self, accept: AcceptRules, tables: Sequence[FixedTable] = (), node_ips: Sequence[str] = ()) -> None:
         """Set up the guard. With `node_ips`, it also checks that the host's firewall forwards this node's pod
@@ -120,4 +120,7 @@ class Guard:
 def cannot_restore(what: str, error: Exception) -> str:
     """Describe rules that the kernel did not accept, and what to do about it."""
     reason = next(iter(str(error).splitlines()), "")
-    return f"{what} cannot be written ({reason}); fix that error on the node, and the rules return by themselves"
+    return (
+        f"{what} cannot be written ({reason}); fix that error on the node, and the rules will be restored "
+        "automatically"
+    )

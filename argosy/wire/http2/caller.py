@@ -69,7 +69,7 @@ class Caller(ConnectionOwner):
         try:
             answer = await call.next()
             if answer is None or await call.next() is not None:
-                raise RpcError(Code.INTERNAL, "the answer is not one message")
+                raise RpcError(Code.INTERNAL, "expected exactly one response message")
             return answer
         finally:
             call.stop()
@@ -112,7 +112,7 @@ class Caller(ConnectionOwner):
         return grpc_answer(fields)
 
     def accept(self, connection: Connection, stream_id: int, head: Any) -> Exchange | bytes:
-        raise NotImplementedError("servers open no streams")
+        raise NotImplementedError("a server cannot open streams")
 
     def watch_over(self) -> None:
         self._checking = None

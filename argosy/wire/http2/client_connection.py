@@ -122,7 +122,7 @@ class ClientCall(Exchange):
     def receive(self, data: bytes, end: bool) -> None:
         self.receive_window -= len(data)
         if self.receive_window < 0:
-            raise Http2Error(frames.FLOW_CONTROL_ERROR, "more than the stream's window")
+            raise Http2Error(frames.FLOW_CONTROL_ERROR, "the stream's flow control window was exceeded")
         self.take(data, end)
 
     def take(self, data: bytes, end: bool) -> None:
@@ -136,7 +136,10 @@ class ClientCall(Exchange):
             size = int.from_bytes(content[at + 1 : at + _PREFIX_BYTES], "big")
             if content[at] or size > MAX_MESSAGE_BYTES:
                 text = f"Received message larger than max ({size} vs. {MAX_MESSAGE_BYTES})"
-                self.fail(Code.RESOURCE_EXHAUSTED, text if not content[at] else "a packed message was not asked for")
+                self.fail(
+                    Code.RESOURCE_EXHAUSTED,
+                    text if not content[at] else "received a compressed message, but compression was not requested",
+                )
                 return
             start, stop = at + _PREFIX_BYTES, at + _PREFIX_BYTES + size
             if stop > total:
@@ -149,7 +152,7 @@ class ClientCall(Exchange):
         elif at < total:
             self._partial += data[at:]
         if end:
-            self.fail(Code.INTERNAL, "the answer ended without a status")
+            self.fail(Code.INTERNAL, "the response ended without a status")
             return
         self.credit()
         if self._messages:
@@ -168,11 +171,13 @@ class ClientCall(Exchange):
         if not end and part.status in (b"200", b""):
             return
         if part.code is None:  # A proxy's error page may follow, which is not a gRPC message.
-            self.fail(_HTTP.get(part.status, Code.UNKNOWN), f"no gRPC answer, but HTTP {part.status.decode()}")
+            self.fail(
+                _HTTP.get(part.status, Code.UNKNOWN), f"expected a gRPC response, got HTTP {part.status.decode()}"
+            )
         elif part.code:
             self.conclude(RpcError(Code(part.code), part.message, part.metadata))
         elif self._partial:
-            self.fail(Code.INTERNAL, "the answer ended within a message")
+            self.fail(Code.INTERNAL, "the response ended in the middle of a message")
         else:
             self.conclude(None)
 
@@ -309,7 +314,7 @@ class ClientConnection(Connection):
         try:
             part = self._heads.decode(block)
         except HeadTooLong:
-            raise Http2Error(frames.ENHANCE_YOUR_CALM, "a head that is too long") from None
+            raise Http2Error(frames.ENHANCE_YOUR_CALM, "the headers are too large") from None
         call = self._streams.get(stream_id)
         if isinstance(call, ClientCall):
             call.hear(part, bool(flags & frames.END_STREAM))

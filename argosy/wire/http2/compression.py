@@ -16,10 +16,10 @@ def unpack(data: bytes, most_bytes: int) -> bytes:
     try:
         content = unpacker.decompress(data, most_bytes + 1)
     except zlib.error as error:
-        raise RpcError(Code.INTERNAL, f"a message that is not gzip: {error}") from None
+        raise RpcError(Code.INTERNAL, f"the message is not valid gzip: {error}") from None
     if len(content) > most_bytes:
         text = f"Received message larger than max ({len(content)} or more vs. {most_bytes})"
         raise RpcError(Code.RESOURCE_EXHAUSTED, text)
     if not unpacker.eof:
-        raise RpcError(Code.INTERNAL, "a gzip message that is cut short")
+        raise RpcError(Code.INTERNAL, "the gzip message is truncated")
     return content

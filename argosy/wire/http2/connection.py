@@ -212,7 +212,7 @@ class Connection(asyncio.Protocol):
                 self.abort()
         elif self._pinged_s is not None and self._heard_s < self._pinged_s:
             if now - self._pinged_s > PONG_S and now - self._taken_s >= self._service.slowness_s:
-                log.info("a silent client is dropped", peer=self.peer)
+                log.info("disconnected a client that did not respond to a ping", peer=self.peer)
                 self.abort()
         elif now - self._heard_s >= self.silent_s:
             self._pinged_s = now
@@ -243,7 +243,7 @@ class Connection(asyncio.Protocol):
     def _greet(self, data: bytes) -> int:
         wanted = frames.PREFACE
         if data[: len(wanted)] != wanted[: len(data)]:
-            raise Http2Error(frames.PROTOCOL_ERROR, "this port speaks HTTP/2")
+            raise Http2Error(frames.PROTOCOL_ERROR, "this port requires HTTP/2")
         if len(data) < len(wanted):
             self._partial = data
             return 0
@@ -257,7 +257,7 @@ class Connection(asyncio.Protocol):
         while total - offset >= frames.HEAD_BYTES:
             size = u32(data, offset)[0] >> 8
             if size > MAX_FRAME_BYTES:
-                raise Http2Error(frames.FRAME_SIZE_ERROR, f"a frame of {size} bytes")
+                raise Http2Error(frames.FRAME_SIZE_ERROR, f"a frame of {size} bytes is too large")
             start = offset + frames.HEAD_BYTES
             end = start + size
             if end > total:
@@ -267,7 +267,7 @@ class Connection(asyncio.Protocol):
             payload = data[start:end]
             offset = end
             if self._block is not None and kind != frames.CONTINUATION:
-                raise Http2Error(frames.PROTOCOL_ERROR, "a header block is interrupted")
+                raise Http2Error(frames.PROTOCOL_ERROR, "another frame interrupted a header block")
             if kind == frames.DATA:
                 self._data(flags, stream_id, payload)
             elif kind == frames.HEADERS:
@@ -280,7 +280,7 @@ class Connection(asyncio.Protocol):
         size = len(payload)
         self._receive_window -= size
         if self._receive_window < 0:
-            raise Http2Error(frames.FLOW_CONTROL_ERROR, "more than the connection's window")
+            raise Http2Error(frames.FLOW_CONTROL_ERROR, "the connection's flow control window was exceeded")
         if self._receive_window < CONNECTION_WINDOW_BYTES // 2:
             self.write(frames.window_update(0, CONNECTION_WINDOW_BYTES - self._receive_window))
             self._receive_window = CONNECTION_WINDOW_BYTES
@@ -298,7 +298,7 @@ class Connection(asyncio.Protocol):
         payload = frames.strip_padding(flags, payload)
         if flags & frames.PRIORITISED:
             if len(payload) < 5:
-                raise Http2Error(frames.FRAME_SIZE_ERROR, "HEADERS without its priority")
+                raise Http2Error(frames.FRAME_SIZE_ERROR, "HEADERS is too short for its priority fields")
             payload = payload[5:]
         if flags & frames.END_HEADERS:
             self._head(stream_id, flags, payload)
@@ -307,7 +307,7 @@ class Connection(asyncio.Protocol):
 
     def _continuation(self, flags: int, stream_id: int, payload: bytes) -> None:
         if self._block is None or self._block[0] != stream_id:
-            raise Http2Error(frames.PROTOCOL_ERROR, "CONTINUATION of nothing")
+            raise Http2Error(frames.PROTOCOL_ERROR, "unexpected CONTINUATION frame")
         _, first, parts = self._block
         parts.append(payload)
         if sum(map(len, parts)) > MAX_HEADER_LIST_BYTES or len(parts) > 64:
@@ -325,7 +325,7 @@ class Connection(asyncio.Protocol):
         stream = self._streams.get(stream_id)
         if stream is not None:
             if not flags & frames.END_STREAM:
-                raise Http2Error(frames.PROTOCOL_ERROR, "a second header block that ends nothing")
+                raise Http2Error(frames.PROTOCOL_ERROR, "trailers must have END_STREAM set")
             stream.receive(b"", True)
             return
         if stream_id <= self._last_stream_id:
@@ -333,7 +333,7 @@ class Connection(asyncio.Protocol):
                 return  # These are the trailers of a call that has already finished.
             raise Http2Error(frames.STREAM_CLOSED, f"HEADERS on stream {stream_id}, which was closed")
         if not stream_id % 2:
-            raise Http2Error(frames.PROTOCOL_ERROR, f"a client opens odd streams, not {stream_id}")
+            raise Http2Error(frames.PROTOCOL_ERROR, f"client stream IDs must be odd, got {stream_id}")
         self._last_stream_id = stream_id
         if self._closing or self._is_laden():
             self.write(frames.reset(stream_id, frames.REFUSED_STREAM))
@@ -346,7 +346,7 @@ class Connection(asyncio.Protocol):
             self._last_stream_id = stream_id
             answer = refusal(431, "Request Header Fields Too Large")
             self.write(frames.frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, stream_id, answer))
-        raise Http2Error(frames.ENHANCE_YOUR_CALM, "a head that is too long")
+        raise Http2Error(frames.ENHANCE_YOUR_CALM, "the headers are too large")
 
     def _open(self, stream_id: int, head: Any, ended: bool) -> None:
         opened = self._service.accept(self, stream_id, head)
@@ -384,7 +384,7 @@ class Connection(asyncio.Protocol):
                 raise Http2Error(frames.PROTOCOL_ERROR, f"RST_STREAM on stream {stream_id}, which is not open")
         elif kind == frames.PING:
             if len(payload) != 8:
-                raise Http2Error(frames.FRAME_SIZE_ERROR, f"PING of {len(payload)} bytes")
+                raise Http2Error(frames.FRAME_SIZE_ERROR, f"invalid PING length: {len(payload)} bytes")
             if not flags & frames.ACK and not self._probes.holds(payload):
                 self._control(frames.frame(frames.PING, frames.ACK, 0, payload))
         elif kind == frames.SETTINGS:
@@ -392,18 +392,18 @@ class Connection(asyncio.Protocol):
         elif kind == frames.CONTINUATION:
             self._continuation(flags, stream_id, payload)
         elif kind == frames.PUSH_PROMISE:
-            raise Http2Error(frames.PROTOCOL_ERROR, "a client cannot push")
+            raise Http2Error(frames.PROTOCOL_ERROR, "a client must not send PUSH_PROMISE")
         # Ignore PRIORITY (advisory), GOAWAY (no more calls follow) and unknown frame types.
 
     def _window_update(self, stream_id: int, payload: bytes) -> None:
         if len(payload) != 4:
-            raise Http2Error(frames.FRAME_SIZE_ERROR, f"WINDOW_UPDATE of {len(payload)} bytes")
+            raise Http2Error(frames.FRAME_SIZE_ERROR, f"invalid WINDOW_UPDATE length: {len(payload)} bytes")
         size = frames.u32(payload)[0] & 0x7FFFFFFF
         stream = self._streams.get(stream_id)
         if stream_id and stream is None:
             return
         if not size:
-            raise Http2Error(frames.PROTOCOL_ERROR, "WINDOW_UPDATE by nothing")
+            raise Http2Error(frames.PROTOCOL_ERROR, "WINDOW_UPDATE with an increment of 0")
         if stream is not None:
             stream.window += size
             if stream.window > frames.MAX_WINDOW_BYTES:
@@ -422,13 +422,13 @@ class Connection(asyncio.Protocol):
         for key, value in frames.parse_settings(payload):
             if key == frames.INITIAL_WINDOW_SIZE:
                 if value > frames.MAX_WINDOW_BYTES:
-                    raise Http2Error(frames.FLOW_CONTROL_ERROR, f"a window of {value} bytes")
+                    raise Http2Error(frames.FLOW_CONTROL_ERROR, f"an initial window of {value} bytes is too large")
                 change, self.initial_window = value - self.initial_window, value
                 for stream in self._streams.values():
                     stream.window += change
             elif key == frames.MAX_FRAME_SIZE:
                 if not frames.DEFAULT_FRAME_BYTES <= value <= frames.MAX_FRAME_BYTES:
-                    raise Http2Error(frames.PROTOCOL_ERROR, f"frames of {value} bytes")
+                    raise Http2Error(frames.PROTOCOL_ERROR, f"invalid maximum frame size: {value} bytes")
                 self.max_frame_bytes = min(value, MAX_FRAME_BYTES)
         self._control(frames.frame(frames.SETTINGS, frames.ACK, 0))
         self._pump(list(self._blocked))
@@ -437,11 +437,13 @@ class Connection(asyncio.Protocol):
         if self.paused:
             self._control_frames += 1
             if self._control_frames > MAX_CONTROL_FRAMES:
-                raise Http2Error(frames.ENHANCE_YOUR_CALM, "asks much and reads nothing")
+                raise Http2Error(
+                    frames.ENHANCE_YOUR_CALM, "too many control frames from a client that is not reading"
+                )
         self.write(data)
 
     def _fail(self, error: Http2Error) -> None:
-        log.info("a client broke the protocol", peer=self.peer, reason=error.reason)
+        log.info("a client violated the HTTP/2 protocol", peer=self.peer, reason=error.reason)
         self._closing = True
         self._block = None
         self._partial = b""

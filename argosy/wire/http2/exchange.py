@@ -69,7 +69,7 @@ class Exchange(ABC):
             raise frames.Http2Error(frames.STREAM_CLOSED, "DATA after END_STREAM")
         self.receive_window -= len(data)
         if self.receive_window < 0:
-            raise frames.Http2Error(frames.FLOW_CONTROL_ERROR, "more than the stream's window")
+            raise frames.Http2Error(frames.FLOW_CONTROL_ERROR, "the stream's flow control window was exceeded")
         self._ended = end
         if not self._answered:
             self.take(data, end)

@@ -93,7 +93,7 @@ def settings(values: dict[int, int]) -> bytes:
 def parse_settings(payload: bytes) -> list[tuple[int, int]]:
     """Return the (ID, value) pairs of a SETTINGS payload. Raises Http2Error if its length is invalid."""
     if len(payload) % _SETTING.size:
-        raise Http2Error(FRAME_SIZE_ERROR, f"SETTINGS of {len(payload)} bytes")
+        raise Http2Error(FRAME_SIZE_ERROR, f"invalid SETTINGS length: {len(payload)} bytes")
     return list(_SETTING.iter_unpack(payload))
 
 

@@ -83,7 +83,7 @@ class Decoder(hpack.Decoder):
         try:
             return self._fields(data)
         except IndexError:
-            raise hpack.HPACKDecodingError("a head that ends within a field, or an index of nothing") from None
+            raise hpack.HPACKDecodingError("the header block is truncated or has an invalid index") from None
 
     def _fields(self, data: bytes) -> list[Field]:
         fields: list[Field] = []
@@ -107,7 +107,7 @@ class Decoder(hpack.Decoder):
             elif first < _SIZE_UPDATE:
                 field, at = self._literal(data, at, 4)
             elif fields:
-                raise hpack.HPACKDecodingError("a table size update within a head")
+                raise hpack.HPACKDecodingError("a table size update must come first in a header block")
             else:
                 at = self._resize(data, at)
                 continue
@@ -121,7 +121,7 @@ class Decoder(hpack.Decoder):
         """Apply a dynamic table size update (RFC 7541, 6.3), and return where it ends."""
         size, at = _number(data, at, 5)
         if size > self.max_allowed_table_size:
-            raise hpack.InvalidTableSizeError("a table size above the allowed one")
+            raise hpack.InvalidTableSizeError("the table size exceeds the allowed maximum")
         self.changes += size != self.header_table_size
         self.header_table_size = size
         return at
@@ -153,7 +153,7 @@ def _text(data: bytes, at: int) -> tuple[bytes, int]:
     size, at = _number(data, at, 7)
     end = at + size
     if end > len(data):
-        raise hpack.HPACKDecodingError("a text that is longer than its head")
+        raise hpack.HPACKDecodingError("a string extends past the end of the header block")
     text = data[at:end]
     return huffman.decode(text) if is_packed and text else text, end
 
@@ -202,7 +202,7 @@ def grpc_head(fields: Fields) -> Head:
         return head
     timeout_s = _timeout_s(timeout.decode("latin-1"))
     if timeout_s is None:
-        problem = "a grpc-timeout is up to 8 digits and one of H, M, S, m, u, n"
+        problem = "grpc-timeout must be up to 8 digits followed by one of H, M, S, m, u, n"
         return Head(head.path, head.metadata, None, ANSWER_HEAD + trailers(_INTERNAL, problem, {}))
     return Head(head.path, head.metadata, timeout_s, b"", head.is_packed)
 
@@ -217,7 +217,7 @@ def _untimed_head(fields: tuple[Field, ...]) -> Head:
     for name, value in fields:
         if name.startswith(b":"):
             if name in pseudo:
-                raise Http2Error(PROTOCOL_ERROR, "a pseudo-header twice")
+                raise Http2Error(PROTOCOL_ERROR, "duplicate pseudo-header")
             pseudo[name] = value
         elif name == b"content-type":
             content_type = value
@@ -228,9 +228,9 @@ def _untimed_head(fields: tuple[Field, ...]) -> Head:
             metadata[key] = _binary(value) if key.endswith("-bin") else value.decode("latin-1")
     path = pseudo.get(b":path", b"").decode("latin-1")
     if pseudo.get(b":method") != b"POST":
-        return Head(path, metadata, None, refusal(405, "gRPC is asked by POST"))
+        return Head(path, metadata, None, refusal(405, "gRPC requires the POST method"))
     if not content_type.startswith(b"application/grpc"):
-        return Head(path, metadata, None, refusal(415, "gRPC wants content-type application/grpc"))
+        return Head(path, metadata, None, refusal(415, "gRPC requires content-type application/grpc"))
     if encoding not in (b"identity", b"gzip"):
         problem = f"compression {encoding.decode('latin-1')!r} is not supported; use gzip or identity"
         return Head(path, metadata, None, ANSWER_HEAD + trailers(_UNIMPLEMENTED, problem, _ACCEPTED))

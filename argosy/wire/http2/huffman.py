@@ -37,7 +37,7 @@ def _decode(data: bytes) -> bytes:
         at, rest = _walk(at, data[BEGINNING_BYTES:])
         text += rest
     if at not in _ends:
-        raise HPACKDecodingError("a text that ends within a character")
+        raise HPACKDecodingError("the Huffman-coded string is truncated")
     return text
 
 
@@ -65,7 +65,7 @@ def _step(at: int, byte: int) -> _Step:
     for half in (byte >> 4, byte & 15):
         state, flags, symbol = HUFFMAN_TABLE[16 * state + half]
         if flags & HUFFMAN_FAIL:
-            raise HPACKDecodingError("a text that is no Huffman code")
+            raise HPACKDecodingError("invalid Huffman code")
         if flags & HUFFMAN_EMIT_SYMBOL:
             text.append(symbol)
     if flags & HUFFMAN_COMPLETE:

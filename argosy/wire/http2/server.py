@@ -104,11 +104,11 @@ class _Handshake(ssl.SSLObject):
         try:
             super().do_handshake()
         except ssl.SSLCertVerificationError as error:
-            log.warning("a client's certificate is refused", reason=error.verify_message)
+            log.warning("rejected a client certificate", reason=error.verify_message)
             raise
         except ssl.SSLError as error:
             if error.reason == "PEER_DID_NOT_RETURN_A_CERTIFICATE":
-                log.warning("a client without a certificate is refused")
+                log.warning("rejected a client without a certificate")
             raise
 
 

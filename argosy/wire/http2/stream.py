@@ -112,7 +112,7 @@ class ServerStream(Exchange):
         if not self._ended or self._answered:
             return
         if size is None or size + _PREFIX_BYTES != len(self._buffer):
-            self.fail(RpcError(Code.INTERNAL, "a unary call has one whole message"))
+            self.fail(RpcError(Code.INTERNAL, "a unary call must have exactly one complete message"))
             return
         is_packed, message, self._buffer = self._buffer[0], bytes(self._buffer[_PREFIX_BYTES:]), b""
         if is_packed:
@@ -149,7 +149,7 @@ class ServerStream(Exchange):
             self._connection.give_place(self)
         self._buffer = self._buffer[offset:] if offset < len(self._buffer) else b""
         if self._ended and self._buffer:
-            self.fail(RpcError(Code.INTERNAL, "the request stream ends inside a message"))
+            self.fail(RpcError(Code.INTERNAL, "the request stream ended in the middle of a message"))
             self._cancel()
             return
         if self._reader is not None and not self._reader.done():
@@ -163,7 +163,7 @@ class ServerStream(Exchange):
         (size,) = frames.u32(buffer, offset + 1)
         problem: RpcError | None = None
         if buffer[offset] and not self._head.is_packed:
-            problem = RpcError(Code.UNIMPLEMENTED, "a compressed message, and no grpc-encoding that tells of it")
+            problem = RpcError(Code.UNIMPLEMENTED, "received a compressed message without a grpc-encoding header")
         elif size > self._most_bytes:
             text = f"Received message larger than max ({size} vs. {self._most_bytes})"
             problem = RpcError(Code.RESOURCE_EXHAUSTED, text)
@@ -194,7 +194,11 @@ class ServerStream(Exchange):
 
     def check_late(self, now_s: float) -> None:
         if self._unary is not None and self.is_unread(now_s):
-            log.info("an answer that nobody reads is cut", method=self._head.path, peer=self._connection.peer)
+            log.info(
+                "aborted a response that the client is not reading",
+                method=self._head.path,
+                peer=self._connection.peer,
+            )
             self.cut()
             self._cancel()
             self._stop_timer()
@@ -206,7 +210,7 @@ class ServerStream(Exchange):
             self._late_from_s = now_s + MESSAGE_S
         elif now_s >= self._late_from_s:
             self._buffer = b""
-            self.fail(RpcError(Code.DEADLINE_EXCEEDED, "the request did not come in time"))
+            self.fail(RpcError(Code.DEADLINE_EXCEEDED, "timed out waiting for the request"))
             self._cancel()
 
     def drop(self) -> None:
@@ -244,7 +248,7 @@ class ServerStream(Exchange):
         if not self._answered and self._last is None:
             self._cancelled()  # The task was cancelled before it started.
         if not task.cancelled() and task.exception() is not None:
-            log.error("a handler did not close", method=self._head.path, error=task.exception())
+            log.error("a handler failed while closing", method=self._head.path, error=task.exception())
 
     def _call(self) -> Call:
         head, connection = self._head, self._connection
@@ -302,7 +306,7 @@ class ServerStream(Exchange):
         if self._expired:
             self.fail(RpcError(Code.DEADLINE_EXCEEDED, "Deadline Exceeded"))
         else:
-            self.fail(RpcError(Code.UNAVAILABLE, "the server stops"))
+            self.fail(RpcError(Code.UNAVAILABLE, "the server is shutting down"))
 
     def _expire(self) -> None:
         self._expired = True

@@ -37,5 +37,5 @@ def _discovery(path: str, identity: str, tag: str, what: str, kind: str) -> Path
 
 
 def _issuer(path: str, name: str, tag: str, what: str, media: str) -> PathOperation:
-    text = f"get {what} of the issuer of service accounts' tokens"
+    text = f"get {what} of the service account token issuer"
     return PathOperation(path, "get", f"getServiceAccountIssuerOpenID{name}", tag, text, produces=(media,))

@@ -145,15 +145,15 @@ def _complaint(operation: Any) -> str:
         return f"json: cannot unmarshal {json_type(operation)} into an operation"
     for member in ("op", "path"):
         if not isinstance(operation.get(member), str):
-            return f"operation needs a string {member!r}"
+            return f"operation requires a string {member!r}"
     needs = _NEEDS.get(operation["op"])
     if needs is None:
         return f"unexpected kind: {operation['op']}"
     for member in needs:
         if member not in operation:
-            return f"operation {operation['op']} needs {member!r}"
+            return f"operation {operation['op']} requires {member!r}"
         if member == "from" and not isinstance(operation[member], str):
-            return f"operation {operation['op']} needs a string 'from'"
+            return f"operation {operation['op']} requires a string 'from'"
     return ""
 
 

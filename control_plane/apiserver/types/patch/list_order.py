@@ -21,7 +21,7 @@ def element_key(item: Any, merge_key: str = "") -> Any:
             raise unmergeable(f"map: {format_go(item)} does not contain declared merge key: {merge_key}")
         item = item[merge_key]
     if isinstance(item, dict | list):
-        raise unmergeable(f"a list is merged by scalars, not by {type(item).__name__}")
+        raise unmergeable(f"a merge key must be a scalar, not {type(item).__name__}")
     return isinstance(item, bool), item
 
 

@@ -83,7 +83,7 @@ def encode_raw(obj: JsonObject, api_version: str, kind: str) -> bytes:
     try:
         return _writer(wanted.name)(obj)
     except (TypeError, ValueError, AttributeError, KeyError, struct.error) as error:
-        raise ProtobufError(f"{kind} of {api_version} is not as its schema has it: {error}") from error
+        raise ProtobufError(f"{kind} of {api_version} does not match its schema: {error}") from error
 
 
 def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
