@@ -13,7 +13,7 @@ class UserError(Exception):
 
 
 def message_of(error: BaseException) -> str:
-    """Return an exception's message. If it has none, return "timed out" for a TimeoutError, or else its class name."""
+    """Return an exception's message. Without one, return "timed out" for a TimeoutError, or else its class name."""
     text = str(error)
     if text.strip():
         return text

@@ -40,7 +40,7 @@ def replacing(path: str, mode: int, *, suffix: str = ".new") -> Iterator[BinaryI
 
 
 def write(path: str, data: bytes, mode: int) -> None:
-    """Write `data` to `path` atomically with this mode, unless the file already has both. Raises OSError on failure."""
+    """Write `data` to `path` atomically with this mode, unless the file already has both. May raise OSError."""
     with contextlib.suppress(OSError):
         if os.lstat(path).st_mode == stat.S_IFREG | mode:
             with open(path, "rb") as current:

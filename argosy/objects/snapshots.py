@@ -89,7 +89,7 @@ def is_bound_to(content: JsonObject, snapshot: JsonObject) -> bool:
 
 
 def is_released(content: JsonObject) -> bool:
-    """Return whether a VolumeSnapshotContent is being deleted and no snapshot holds it, so its data may be removed."""
+    """Return whether a VolumeSnapshotContent is being deleted and no snapshot holds it, so its data can go."""
     return meta.is_deleting(content) and (
         BEING_DELETED in meta.annotations(content) or not reference(content).get("uid")
     )

@@ -14,10 +14,10 @@ from argosy.wire.http import MemoryHttp, Request, Response
 @pytest.mark.parametrize(
     ("cloud", "answer", "told"),
     [
-        ("aws", None, "metadata service cannot be asked"),
-        ("aws", Response(200, {}, b"<html>"), "its answer has no instanceId; is this machine in another cloud?"),
-        ("gce", Response(404, {}, b""), "project-id has HTTP status 404; is this machine in another cloud?"),
-        ("azure", Response(200, {}, b"[]"), "its answer has no osProfile.computerName"),
+        ("aws", None, "cannot reach the cloud's metadata service"),
+        ("aws", Response(200, {}, b"<html>"), "the response has no instanceId; is this machine in another cloud?"),
+        ("gce", Response(404, {}, b""), "project-id returned HTTP status 404; is this machine in another cloud?"),
+        ("azure", Response(200, {}, b"[]"), "the response has no osProfile.computerName"),
     ],
 )
 def test_unexpected_metadata_response_raises_an_error(cloud: str, answer: Response | None, told: str) -> None:

@@ -125,7 +125,7 @@ async def test_memory_http_matches_the_real_clients_limits_and_errors() -> None:
 
     http.serve("a:80", handler)
     assert (await http.send(Request("GET", "http://a/"), timeout_s=1.0, max_body_bytes=4)).body == b"long"
-    with pytest.raises(HttpError, match="no answer within"):
+    with pytest.raises(HttpError, match="no response within"):
         await http.send(Request("GET", "http://a/slow"), timeout_s=0.05)
     http.stop("a:80")
     with pytest.raises(HttpError, match="connection refused"):

@@ -64,8 +64,8 @@ def test_the_log_says_why_a_client_is_refused(run, caplog: pytest.LogCaptureFixt
             "127.0.0.1:0", Methods(), Tls(authority.certificate, own.certificate, own.key)
         )
         for client, said in (
-            (Tls(authority.certificate), "a client without a certificate is refused"),
-            (Tls(authority.certificate, other.certificate, other.key), "a client's certificate is refused"),
+            (Tls(authority.certificate), "rejected a client without a certificate"),
+            (Tls(authority.certificate, other.certificate, other.key), "rejected a client certificate"),
         ):
             channel = Http2Network().dial(server.address, client)
             with pytest.raises(RpcError):

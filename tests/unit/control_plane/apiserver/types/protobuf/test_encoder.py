@@ -67,7 +67,7 @@ def test_null_fields_encode_like_absent_ones() -> None:
 def test_unregistered_kind_or_mistyped_object_cannot_be_encoded() -> None:
     with pytest.raises(ProtobufError, match=r'no kind "Tab" is registered for version "example.org/v1"'):
         encode({"apiVersion": "example.org/v1", "kind": "Tab", "metadata": {}})
-    with pytest.raises(ProtobufError, match="Pod of v1 is not as its schema has it"):
+    with pytest.raises(ProtobufError, match="Pod of v1 does not match its schema"):
         encode({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": 5}})
 
 
