@@ -138,7 +138,7 @@ async def test_slow_extender_delays_only_its_own_pods_in_priority_order(
     await asyncio.sleep(0.1)
     assert api.where("plain") and [question["Pod"]["metadata"]["name"] for question in asked] == ["gpu-2"]
     await asyncio.sleep(3)
-    assert "no answer within 3 s" in said(api, "gpu-2") and asked[1]["Pod"]["metadata"]["name"] == "gpu-1"
+    assert "no response within 3 s" in said(api, "gpu-2") and asked[1]["Pod"]["metadata"]["name"] == "gpu-1"
 
 
 @scene(run, file(extender("filter", **MANAGES)))

@@ -164,7 +164,7 @@ def test_existing_cluster_starts_with_its_saved_config(up: Up, existing: Callabl
         ("--apiservers 2", "already exists with --apiservers 1, not 2"),
         (
             "--port 7001",
-            "already exists with --port 7000, not 7001; .*`argosy down --name unit` deletes this one with all",
+            "already exists with --port 7000, not 7001; .*`argosy down --name unit` to delete this one and all",
         ),
         ("--hollow-nodes 0", "already exists with --hollow-nodes 2, not 0"),
         ("--etcd-servers http://10.0.0.1:2379", "already exists with --etcd-servers .built-in., not http"),

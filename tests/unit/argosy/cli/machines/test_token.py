@@ -36,7 +36,7 @@ def test_start_script_token_never_expires(made: list[dict[str, Any]]) -> None:
 @pytest.mark.parametrize(
     ("flags", "told"),
     [
-        ("--start-script gcp", "there is no cloud 'gcp'; there are: aws, gce, azure"),
+        ("--start-script gcp", "unknown cloud 'gcp'; supported clouds: aws, gce, azure"),
         ("--start-script aws --server", "cannot be combined with --server"),
         ("--start-script aws --metadata-url 127.0.0.1", "a URL such as"),
         ("--start-script aws --node-label node-role.kubernetes.io/worker=", "a node may not set its own labels"),

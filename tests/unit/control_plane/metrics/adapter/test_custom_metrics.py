@@ -267,7 +267,7 @@ def test_large_series_response_is_parsed_as_a_stream() -> None:
 def test_oversized_response_is_rejected() -> None:
     prometheus = FakePrometheus()
     prometheus.body = b" " * (16 << 20)
-    with pytest.raises(PrometheusError, match="the answer is larger than 16 MiB"):
+    with pytest.raises(PrometheusError, match="the response is larger than 16 MiB"):
         asyncio.run(Prometheus(prometheus, "http://p").query("up", NOW))
 
 
@@ -275,8 +275,8 @@ def test_oversized_response_is_rejected() -> None:
     ("body", "problem"),
     [
         (b'{"status":"error","error":"too many series"}', "too many series"),
-        (b'{"status":"success","data":{}}', "is no list"),
-        (b"<html>", "no JSON object"),
+        (b'{"status":"success","data":{}}', "is not a list"),
+        (b"<html>", "not a JSON object"),
     ],
 )
 def test_malformed_series_response_is_an_error(body: bytes, problem: str) -> None:

@@ -66,7 +66,7 @@ async def test_http_probe_over_a_real_connection() -> None:
 
     silent = await serving(b"", hasty)
     assert silent.outcome is Outcome.FAILURE
-    assert "no answer within 0.2 s" in silent.message
+    assert "no response within 0.2 s" in silent.message
 
 
 def test_a_header_replaces_the_default_one_in_any_letter_case() -> None:
