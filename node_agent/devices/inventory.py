@@ -22,7 +22,7 @@ class Device:
 
 @dataclass(frozen=True)
 class Choice:
-    """A selection of `count` devices: all of `certain`, filled up from `candidates`, best first."""
+    """A pending choice of `count` devices: all of `certain`, plus as many `candidates` (best first) as are needed."""
 
     count: int
     certain: tuple[str, ...]

@@ -55,7 +55,7 @@ class DevicePlugins:
     """The node's device plugins. It is also the registry's handler for the plugin type DevicePlugin."""
 
     def __init__(self, folder: str, network: Network, clock: Clock, changed: Callable[[str], None]) -> None:
-        """Create the set. `changed` is called with a resource's name when its plugin or devices change."""
+        """Start with no plugins. `changed` is called with a resource's name when its plugin or devices change."""
         self._folder = folder
         self._network = network
         self._clock = clock

@@ -41,7 +41,7 @@ SILENCE_S: Final = 1.0
 
 
 class Drivers:
-    """The registry's handler for the plugin type DRAPlugin."""
+    """The DRA drivers registered on this node. The plugin registry calls it for plugins of type DRAPlugin."""
 
     def __init__(
         self,

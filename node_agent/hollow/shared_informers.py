@@ -83,7 +83,9 @@ class Part:
 
 
 class SharedInformer:
-    """An informer split into parts. `value` returns an object's part, which must not change during its life."""
+    """An informer shared by many per-node views. `value` returns the key of the view that an object belongs to, which
+    must never change.
+    """
 
     def __init__(self, informer: Informer, value: Callable[[JsonObject], str]) -> None:
         self.informer = informer

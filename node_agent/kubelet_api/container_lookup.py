@@ -20,7 +20,7 @@ PATIENCE_S: Final = 10.0
 
 
 class KnownPods(Protocol):
-    """The pods of this node."""
+    """A source of the pods that are bound to this node."""
 
     async def wait_known(self) -> None: ...
 

@@ -13,7 +13,7 @@ from argosy.host import Clock
 from argosy.node_agent.runtime.relister import Relister
 
 STALE_S: Final = 180.0
-"""The maximum age of the last relist, without which pods are not managed (pkg/kubelet/pleg, `relistThreshold`)."""
+"""The kubelet is unhealthy if its last successful relist is older than this (pkg/kubelet/pleg, `relistThreshold`)."""
 
 
 class Healthz:

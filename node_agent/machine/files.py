@@ -32,7 +32,7 @@ FALLBACK_BYTES = 2048
 FALLBACK_LINES = 80
 DEFAULT_TERMINATION_PATH = "/dev/termination-log"
 SWEEPS = 6
-"""How many sweeps logs outlive their pod, for log collectors: a minute, as with upstream's garbage collection."""
+"""How many cleanup sweeps a deleted pod's logs survive, so that log collectors can finish: a minute, as upstream."""
 
 
 class NodeFiles:

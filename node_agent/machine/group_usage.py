@@ -15,7 +15,7 @@ from typing import Final
 MOST_BYTES: Final = 64 << 10
 TICK_NS: Final = 10**9 // os.sysconf("SC_CLK_TCK")
 UNLIMITED: Final = 1 << 62
-"""A v1 cgroup without a limit reports one above this value."""
+"""A cgroup v1 memory limit above this value means that there is no limit."""
 
 
 @dataclass
@@ -60,7 +60,7 @@ class GroupUsage:
     page_faults: int
     major_page_faults: int
     limits: Limits | None = None
-    """None unless it was requested."""
+    """The cgroup's limits and throttling counters, or None if the caller did not request them."""
 
 
 class GroupReader:

@@ -37,8 +37,8 @@ def pools(folder: str = f"{SYS}/kernel/mm") -> dict[str, int]:
 
 
 def layout(cpus: Iterable[int], memory_bytes: int, share: float = 1.0, root: str = SYS) -> Layout:
-    """Return the topology of the usable `cpus`. A node with a `share` of the memory gets that share of each NUMA
-    node.
+    """Return the topology of the usable `cpus`. Each NUMA node's memory is scaled by `share`, the fraction of the
+    machine's memory that this node has.
     """
     folders = _numbered(f"{root}/devices/system/node", "node")
     numa: dict[int, NumaNode] = {}

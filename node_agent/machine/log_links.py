@@ -24,7 +24,7 @@ def link_name(pod: str, namespace: str, container: str, container_id: str) -> st
 
 
 class LogLinks:
-    """The links in one directory. It is scanned once, and dangling links are removed then."""
+    """The container log symlinks in one directory. The directory is scanned once, which also removes dangling links."""
 
     def __init__(self, folder: str) -> None:
         self._folder = folder

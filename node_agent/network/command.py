@@ -17,7 +17,7 @@ from argosy.base.errors import message_of
 TIMEOUT_S: Final = 180.0
 SHOWN_CHARS: Final = 2000
 WRITERS: Final[deque[int]] = deque(maxlen=16)
-"""The pids of the last tools that were given rules to write, to tell our own changes from those of others."""
+"""The PIDs of the latest commands that this process ran to write rules, so that its own changes can be recognized."""
 
 
 class CommandError(Exception):

@@ -22,10 +22,10 @@ FORWARDING: Final = {"IPv4": "net.ipv4.ip_forward", "IPv6": "net.ipv6.conf.all.f
 
 
 class NetworkHealth:
-    """Keeps the file up to date until it is cancelled."""
+    """Writes the node's current network problems to a file that the kubelet reads."""
 
     def __init__(self, path: str, families: Sequence[str], sources: Sequence[Callable[[], Sequence[str]]]) -> None:
-        """Each source returns its current problems, without doing any work."""
+        """Report to the file at `path`. Each of `sources` returns its current problems and must be cheap to call."""
         self._path = Path(path)
         self._families = families
         self._sources = sources

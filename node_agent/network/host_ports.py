@@ -19,7 +19,9 @@ from argosy.pod_network.firewall.watch import ANYTHING, Change
 log = logs.get("node_agent.network.host_ports")
 
 SETTLE_S: Final = 1.5
-"""The plugin adds and removes a mapping in several steps, and a half-removed one looks like a flushed one."""
+"""How long to wait before restoring rules. The portmap plugin works in steps, so a half-removed mapping looks
+flushed.
+"""
 MAPPINGS: Final = "CNI-HOSTPORT-DNAT"
 SHARED_CHAINS: Final = (MAPPINGS, "CNI-HOSTPORT-SETMARK", "CNI-HOSTPORT-MASQ")
 BUILT_IN: Final = ("PREROUTING", "OUTPUT", "POSTROUTING")
@@ -30,10 +32,10 @@ Rules = dict[str, list[str]]
 
 
 class HostPorts:
-    """Keeps the mappings of one IP family until it is cancelled."""
+    """Restores the hostPort rules of one IP family when another program flushes them."""
 
     def __init__(self, iptables: str, sandboxes: Callable[[], Collection[str]]) -> None:
-        """`sandboxes` returns the ids of the sandboxes that hold an address."""
+        """Use the given `iptables` command. `sandboxes` returns the IDs of the sandboxes that hold an IP address."""
         self._iptables = iptables
         self._sandboxes = sandboxes
         self._known: Rules = {}
@@ -57,7 +59,7 @@ class HostPorts:
             await asyncio.sleep(SETTLE_S / 3)
 
     async def sync(self) -> None:
-        """Restore what is missing for running pods, then remember what is there. Raises CommandError, OSError."""
+        """Restore the missing rules of running pods, then remember the current rules. Raises CommandError or OSError."""
         present = await self._read()
         if self._repairs(present):
             await asyncio.sleep(SETTLE_S)

@@ -14,7 +14,7 @@ REPORT_AT_PAUSE_S: Final = 2.0
 
 
 class Damage:
-    """Collects what is known about removed rules, for the one task that waits for it."""
+    """Collects reports that another program removed netfilter rules, for the one task that restores them."""
 
     def __init__(self) -> None:
         self._reported = asyncio.Event()
@@ -27,7 +27,9 @@ class Damage:
         self._reported.set()
 
     async def wait(self, timeout_s: float, intact: Callable[[], Awaitable[bool]]) -> bool:
-        """Wait for a report or the timeout, and return whether rules are missing. `intact` settles any doubt."""
+        """Wait for a report or the timeout, and return whether rules are missing. Unless a report was certain, call
+        `intact` to check.
+        """
         loop = asyncio.get_running_loop()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):

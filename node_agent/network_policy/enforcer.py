@@ -67,7 +67,7 @@ class Enforcer:
         )
 
     def notice(self, change: Change) -> None:
-        """Write the table again if this change removed a part of it."""
+        """Schedule a rewrite of the policy table if the netfilter change removed part of it."""
         if change == ANYTHING or (change.is_removal and f"{change.family} {change.table}" == TABLE):
             self._damage.report(is_certain=change != ANYTHING)
 

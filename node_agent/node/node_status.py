@@ -26,7 +26,9 @@ KUBELET_VERSION = f"v{RELEASE[0]}.{RELEASE[1]}.0"
 """The reported version, which is that of the Kubernetes API that Argosy implements."""
 MAX_IMAGES = 50
 DECLARED_FEATURES = ("RestartAllContainersOnContainerExits",)
-"""Sorted. kube-scheduler keeps pods that need such a feature off nodes that do not name it (KEP-5328)."""
+"""The features that the Node declares, sorted. The scheduler keeps pods that need one off nodes without it
+(KEP-5328).
+"""
 
 
 @dataclass(frozen=True)

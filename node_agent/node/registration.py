@@ -323,8 +323,8 @@ class Registration:
         return not problem, problem
 
     async def wait_for_images(self) -> None:
-        """Wait for the pinned images, at most as long as the node does. This is for pods that start before it is
-        Ready.
+        """Wait until the pinned images are loaded or the node gives up on them. Used for pods that start before the
+        node is Ready.
         """
         while self._missing_parts():
             with contextlib.suppress(RuntimeFailure):

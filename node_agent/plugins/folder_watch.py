@@ -19,7 +19,7 @@ NAMES = 0x40 | 0x80 | 0x100 | 0x200 | 0x400 | 0x800
 
 
 class FolderWatch:
-    """Signals only that something changed. The caller rescans, so no event can be lost."""
+    """An inotify watch that reports only that a directory changed. The caller rescans it, so no event can be lost."""
 
     def __init__(self, events: int = NAMES) -> None:
         """Create the watch. Requires a running event loop."""

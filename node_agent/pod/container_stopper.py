@@ -27,7 +27,8 @@ KILLS = 5
 KILL_S = 0.1
 """The delay between checks or attempts while waiting for processes to exit or release a volume."""
 PATIENCE_S = 10.0
-"""How long beyond the grace period the runtime may keep failing to stop a pod before the pod is killed without it."""
+"""If the runtime still cannot stop a pod this long after its grace period, the kubelet kills its processes directly.
+"""
 CONFIRM_POLLS = 20
 """For how many polls, KILL_S apart, a container's state must be missing to count as lost."""
 

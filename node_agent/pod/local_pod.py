@@ -36,7 +36,7 @@ class Stage(Enum):
 
 
 class Neighbours(Protocol):
-    """The decisions that depend on the node's other pods. `PodManager` implements them."""
+    """Makes the admission and resize decisions that depend on the node's other pods. `PodManager` implements it."""
 
     async def admit(self, pod: JsonObject) -> tuple[str, str] | None:
         """Run admission for a new pod. Return (reason, message) if it is rejected, else None.

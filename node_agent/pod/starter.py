@@ -113,8 +113,7 @@ class Starter:
         return str(found.get("handler", ""))
 
     def surroundings(self, pod: JsonObject, pod_ips: Sequence[str]) -> Surroundings:
-        """Return the pod's surroundings.
-
+        """Return the IPs, node resources and Services that the pod's environment and volumes may refer to.
         Raises ConfigError until Services have been listed, except for static pods.
         """
         settings = self._context.settings

@@ -116,7 +116,7 @@ class PodTerminator:
         self._cleared = True
 
     async def free_disk(self) -> None:
-        """Remove the dead containers and logs that `clear` kept. Raises RuntimeFailure or OSError on failure."""
+        """Remove a finished pod's dead containers and logs. Raises RuntimeFailure or OSError on failure."""
         local = self._local
         if not self._cleared or not local.observer.last.containers:
             return

@@ -82,8 +82,8 @@ def cpu_quota_us(milli: int) -> int:
 
 
 def oom_score(pod: JsonObject, container: JsonObject, node_memory_bytes: int) -> int:
-    """Return the container's oom_score_adj. Larger memory requests are killed later, and sidecars no sooner than
-    mains.
+    """Return the container's oom_score_adj.
+    Containers with larger memory requests are killed later, and sidecars no sooner than the main containers.
     """
     if int(meta.spec(pod).get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY:
         return GUARANTEED_OOM_SCORE

@@ -92,7 +92,9 @@ def is_liberal() -> bool:
 
 
 def guard_of(config: Config) -> Guard:
-    """Return the guard of this node's accept rules and fixed tables. Another CNI plugin brings its own tables."""
+    """Return the guard that restores this node's firewall accept rules and its bridge and masquerade tables.
+    With a third-party CNI plugin, which brings its own tables, only the accept rules are guarded.
+    """
     ports = [("tcp", int(port)) for port in config.pod_ports]
     accept = AcceptRules(NODE, config.cluster_cidr, ports, own_cni=config.cni != "none")
     if not accept.own_cni:

@@ -36,7 +36,7 @@ Lines = tuple[str, ...]
 
 @dataclass(frozen=True)
 class Fragment:
-    """What one service adds to the rules of a node."""
+    """The iptables rules that one Service adds to a node."""
 
     chains: Mapping[str, Lines] = field(default_factory=dict)
     """The Service's own chains in the nat table."""

@@ -43,7 +43,9 @@ RENEWALS: Final = 4
 FIRST_TIMEOUT_S: Final = 1.0
 FIRST_RETRY_S: Final = 0.1
 MAX_DOUBLINGS: Final = 8
-"""Both double after each failed attempt, up to the lease's duration and the renewal period."""
+"""How many times the timeout and retry delay may double after failures. The lease duration and renewal period cap
+them.
+"""
 
 Run = Callable[[Sequence[str], str], Awaitable[str]]
 

@@ -1,4 +1,4 @@
-"""Tells from a change to the ruleset whether it removed rules of Services, in either proxy mode."""
+"""Detects whether a netfilter change removed Service rules, in either proxy mode."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _SHARED_CHAINS: Final = {(jump.table, jump.builtin) for jump in _FRAME.jumps}
 
 
 def notice(mode: str, damage: Damage, change: Change) -> None:
-    """Report the change as damage if it touches the rules of this proxy mode."""
+    """Report a possible or certain loss of rules if the netfilter change affects the rules of this proxy mode."""
     chain = (change.table, change.chain)
     if change == ANYTHING:
         damage.report(is_certain=False)

@@ -262,7 +262,9 @@ class Candidate:
 
     @property
     def rank(self) -> tuple[bool, bool]:
-        """The preference among endpoints with one address, which a new pod may get before the old pod is deleted."""
+        """The rank that picks one of several endpoints with the same IP, as when a new pod reuses a terminating pod's
+        IP.
+        """
         return not self.terminating, self.ready
 
 

@@ -42,8 +42,7 @@ class Admission:
         return any(manager is not None and manager.wants(pod) for manager in managers)
 
     async def admit(self, pod: JsonObject) -> None:
-        """Assign resources to a pod that has none. Calls for pods that it `concerns` must not overlap.
-
+        """Assign resources to a pod that has none. Calls for pods that need exclusive resources must not overlap.
         Raises Refusal on failure, which may leave a partial assignment.
         """
         begun_s = self._clock.monotonic()

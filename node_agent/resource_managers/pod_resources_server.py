@@ -1,4 +1,4 @@
-"""Serves the pod-resources API on `pod-resources/kubelet.sock` (KEP-606), for monitoring agents and CNI plug-ins."""
+"""Serves the pod-resources API on `pod-resources/kubelet.sock` (KEP-606), for monitoring agents and CNI plugins."""
 
 from __future__ import annotations
 

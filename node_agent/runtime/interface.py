@@ -236,7 +236,7 @@ class Sandbox:
 
 @dataclass(frozen=True)
 class Container:
-    """A row of `list_containers`."""
+    """A container as `list_containers` returns it, without the details of its status."""
 
     id: str
     sandbox_id: str
@@ -320,7 +320,7 @@ class RuntimeHealth:
     runtime_ready: bool
     network_ready: bool
     message: str = ""
-    """Why one of them is false."""
+    """Why `runtime_ready` or `network_ready` is false."""
     handlers: Sequence[Handler] = ()
     """The runtime handlers, which containerd reports from 2.0 on."""
     strict_groups: bool | None = None

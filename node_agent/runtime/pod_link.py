@@ -22,7 +22,7 @@ log = logs.get("node_agent.runtime.pod_link")
 
 LINK: Final = "eth0"
 QUEUE_PACKETS: Final = 1000
-"""The kernel's default."""
+"""The transmit queue length in packets, which is the kernel's default."""
 _SIOCSIFTXQLEN: Final = 0x8943
 
 

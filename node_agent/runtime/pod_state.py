@@ -14,7 +14,7 @@ class PodState:
     containers: Sequence[ContainerStatus] = ()
     """The containers of all the pod's sandboxes."""
     sandbox_of: Mapping[str, str] = field(default_factory=dict)
-    """Container id to sandbox id."""
+    """The sandbox ID of each container, by container ID."""
 
     @property
     def sandbox(self) -> Sandbox | None:

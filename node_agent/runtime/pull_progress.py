@@ -24,7 +24,7 @@ LOOK_S = 10.0
 STALL_S = 300.0
 """A download stalled for this long is aborted and retried (containerd 1.7's own limit)."""
 SILENCE_S = 900.0
-"""The limit while nothing is downloading, as with an unresponsive registry or a hung runtime."""
+"""How long a pull may last while nothing is downloading, as with an unresponsive registry or a hung runtime."""
 
 T = TypeVar("T")
 Unpacking = Callable[[], Awaitable[bool]]

@@ -43,12 +43,13 @@ class Settings:
     """The node settings that the sandbox check needs."""
 
     file: str
-    """Where the outcome is kept. It must be gone after a reboot."""
+    """The file that stores the check's result. It must not survive a reboot."""
     image: str
-    """The sandbox image, which is waited for: it is loaded, and containerd would try to pull it."""
+    """The sandbox image. The check waits until it has been loaded, because containerd would otherwise try to pull it.
+    """
     cgroup_parent: str = "/"
     fallback_handler: str = ""
-    """Runs the pods that name no RuntimeClass, if it works and the default handler does not."""
+    """The runtime handler for pods without a RuntimeClass, used if it works and the default handler does not."""
 
 
 def _is_broken(failure: rt.RuntimeFailure) -> bool:
@@ -58,7 +59,7 @@ def _is_broken(failure: rt.RuntimeFailure) -> bool:
 
 
 class SandboxCheck:
-    """The sandbox check. `run` keeps `problem` and `handler` up to date."""
+    """Starts a test sandbox to verify that the runtime works. `run` keeps `problem` and `handler` up to date."""
 
     def __init__(self, runtime: rt.Runtime, settings: Settings) -> None:
         self.problem = PENDING
@@ -78,11 +79,11 @@ class SandboxCheck:
             self._has_passed = not self.problem
 
     def note(self, failure: rt.RuntimeFailure) -> None:
-        """Have the runtime checked again if it may be why a pod's sandbox failed."""
+        """Schedule another check if a pod's sandbox failure may have been caused by the OCI runtime."""
         self._is_suspect = self._is_suspect or _is_broken(failure)
 
     async def run(self) -> None:
-        """Check whenever there is a reason to, until cancelled."""
+        """Run the check at startup, after a runtime upgrade and after a suspicious failure, until cancelled."""
         retry_s = FIRST_RETRY_S
         while True:
             try:
@@ -97,7 +98,9 @@ class SandboxCheck:
                 await asyncio.sleep(POLL_S if self.problem == PENDING else MAX_RETRY_S)
 
     async def sync(self) -> bool:
-        """Start a sandbox if one is due, and return whether it was tried. Raises RuntimeFailure, OSError."""
+        """Start a test sandbox if a check is needed, and return whether one was attempted. Raises RuntimeFailure or
+        OSError.
+        """
         version = await self._runtime.version()
         if version == self._version and not self._is_suspect:
             return False
@@ -165,7 +168,7 @@ class SandboxCheck:
 
 
 class CheckedRuntime(CriRuntime):
-    """The runtime as the rest of the kubelet sees it: with the check's outcome, and without the check's sandbox."""
+    """A CRI runtime that reports the sandbox check's result in its health and hides the test sandbox from lists."""
 
     def __init__(self, channel: Channel, group_files: Mapping[str, str], check: SandboxCheck) -> None:
         super().__init__(channel, group_files)

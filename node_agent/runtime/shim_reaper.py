@@ -16,7 +16,7 @@ from argosy.node_agent.runtime.shims import Shims
 
 CHECK_S: Final = 15.0
 CHECKS: Final = 3
-"""How many checks in a row must agree, since both states also occur briefly while a pod starts or stops."""
+"""How many checks in a row must find a shim idle or stuck, since both occur briefly while a pod starts or stops."""
 
 
 async def reap_shims(runtime: Runtime, shims: Shims, wanted: Callable[[], Mapping[str, str]]) -> None:

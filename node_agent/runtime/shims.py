@@ -37,7 +37,7 @@ class Shim:
 
 
 class Shims:
-    """The shims of a runtime that has none, such as a hollow node's."""
+    """Inspects and kills the container runtime's shims. This base class has none, and is used by hollow nodes."""
 
     def running(self) -> list[Shim]:
         """Return the shims of this node's pods."""

@@ -57,9 +57,8 @@ def subsets(nodes: Iterable[int]) -> Iterator[Nodes]:
 def hints_for(
     nodes: Iterable[int], could_hold: Callable[[Nodes], bool], holds: Callable[[Nodes], bool]
 ) -> list[Hint]:
-    """Return a hint for each subset of `nodes` that `holds` the request now.
-
-    `could_hold` assumes an empty machine.
+    """Return a topology hint for each subset of the NUMA `nodes` in which the request fits now.
+    A hint is preferred if it has as few nodes as the request would need on an empty machine (`could_hold`).
     """
     sets = list(subsets(nodes))
     least = next((len(each) for each in sets if could_hold(each)), len(sets[-1]) if sets else 0)

@@ -22,7 +22,7 @@ class Cpu:
     socket: int = 0
     numa: int = 0
     cache: int = 0
-    """Its level-3 cache, which upstream calls the uncore cache."""
+    """The ID of the CPU's L3 cache, which upstream calls the uncore cache."""
 
 
 @dataclass(frozen=True)

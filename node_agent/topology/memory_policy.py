@@ -53,7 +53,9 @@ class StaticMemory:
             for name, size_bytes in numa.memory.items()
         ]
         self.held: dict[str, dict[str, list[Block]]] = {}
-        """The blocks by pod UID and container name. An init container's shrink as later containers reuse them."""
+        """The memory blocks by pod UID and container name. An init container's blocks shrink as later containers
+        reuse them.
+        """
 
     def wants(self, pod: JsonObject, container: JsonObject | None = None) -> bool:
         return requests.is_pinned(pod) and (container is None or bool(_requested(container)))

@@ -40,7 +40,7 @@ def is_pinned(pod: JsonObject) -> bool:
 def asked(
     pod: JsonObject, container: JsonObject | None, of: Callable[[JsonObject], dict[str, int]]
 ) -> dict[str, int]:
-    """Return `of(container)`, or its peak over the whole pod if `container` is None."""
+    """Return the amounts that a container requests, as read by `of`, or the pod's peak if `container` is None."""
     if container is not None:
         return of(container)
     spec = {key: meta.spec(pod).get(key) for key in ("containers", "initContainers")}

@@ -19,7 +19,8 @@ from argosy.objects.types import JsonObject
 
 FOLDER: Final = "kubernetes.io~nfs"
 MOUNT_S: Final = 150.0
-"""mount.nfs gives up by itself after two minutes."""
+"""The timeout for the mount command, which is longer than the two minutes after which mount.nfs gives up by itself.
+"""
 HELPERS: Final = "/sbin:/sbin/fs.d:/sbin/fs:/usr/sbin"
 FILE_SYSTEMS: Final = "/proc/filesystems"
 MAX_OUTPUT_CHARS: Final = 1000

@@ -1,4 +1,4 @@
-"""The protocol for volume sources. Each source has its own module and is listed in `sources.ALL`."""
+"""The protocol for volume sources. Each source has its own module and is listed in `sources.py`."""
 
 from __future__ import annotations
 

@@ -69,9 +69,8 @@ def repository(reference: str) -> str:
 
 
 def entries(secret: JsonObject) -> list[tuple[str, Credential]]:
-    """Return the (place, credential) pairs of a dockerconfigjson or dockercfg Secret.
-
-    A place is a host with an optional path. Raises ValueError if the Secret is malformed.
+    """Return the (registry key, credential) pairs of a dockerconfigjson or dockercfg Secret.
+    A registry key is a host with an optional path. Raises ValueError if the Secret is malformed.
     """
     data = secret.get("data") or {}
     if ".dockerconfigjson" in data:
@@ -84,7 +83,7 @@ def entries(secret: JsonObject) -> list[tuple[str, Credential]]:
 
 
 def logins(auths: JsonObject, whose: Credential) -> list[tuple[str, Credential]]:
-    """Return the (place, credential) pairs of Docker's `auths` table. Raises ValueError if an entry is malformed."""
+    """Return the (registry key, credential) pairs of Docker's `auths` table. Raises ValueError for a malformed entry."""
     return [(place_of(server), replace(whose, auth=_auth(server, entry))) for server, entry in auths.items()]
 
 
@@ -120,9 +119,8 @@ def find(listed: Iterable[tuple[str, Credential]], reference: str) -> list[Crede
 
 
 def matches(place: str, image: str) -> bool:
-    """Return whether `place` covers the image.
-
-    Globs match one host label: `*.example.com` misses `a.b.example.com`.
+    """Return whether a registry key (a host with an optional path) applies to the image.
+    A glob matches one host label: `*.example.com` does not match `a.b.example.com`.
     """
     (host, port, path), (wanted_host, wanted_port, wanted_path) = _split(place), _split(image)
     parts, wanted = host.split("."), wanted_host.split(".")
@@ -134,7 +132,7 @@ def matches(place: str, image: str) -> bool:
 
 
 def _split(place: str) -> tuple[str, str, str]:
-    """Split a place into (host, port, path)."""
+    """Split a registry key into (host, port, path)."""
     address, slash, path = place.partition("/")
     host, colon, port = address.rpartition(":")
     return (host, port, slash + path) if colon and port.isdecimal() else (address, "", slash + path)

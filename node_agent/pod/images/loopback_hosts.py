@@ -14,9 +14,8 @@ _ON_LOOPBACK: Final = re.compile(r"((?:localhost|127\.0\.0\.1):[1-9][0-9]{0,4})/
 
 
 def link(folder: str, reference: str) -> None:
-    """Link a loopback registry to `folder` unless it has its own config.
-
-    Otherwise containerd dials the node itself.
+    """Symlink the containerd config of the image's loopback registry to the shared directory, unless it has its own.
+    Without this config, containerd would dial the node's own loopback address.
     """
     found = _ON_LOOPBACK.match(reference)
     if folder and found:

@@ -39,7 +39,7 @@ class Answer:
     logins: Mapping[str, Auth]
     """The credentials by image pattern, in the syntax of `matchImages`."""
     scope: str
-    """The response's cache key type, one of SCOPES."""
+    """What the response is cached by: `Image`, `Registry` or `Global`."""
     cache_s: float
 
 

@@ -84,7 +84,7 @@ class Inputs:
     resize: Sequence[JsonObject] = ()
     """The conditions of a pending or in-progress resize. If empty, existing resize conditions are removed."""
     devices: Mapping[str, list[JsonObject]] = field(default_factory=dict)
-    """The health of plug-ins' devices, by container name."""
+    """The health of the devices allocated by device plugins, by container name."""
     terminal: bool = False
     """Whether the pod has terminated permanently, so that its phase is Succeeded or Failed."""
     restarting: bool = False
@@ -434,9 +434,8 @@ def _ready(pod: JsonObject, containers: JsonObject) -> JsonObject:
 
 
 def pod_status(pod: JsonObject, inputs: Inputs) -> JsonObject:
-    """Return the whole status.
-
-    `pod` carries the last known one, for transition times and fields that others wrote.
+    """Return the pod's complete status.
+    `pod` carries the previous status, which supplies transition times and the fields that other clients wrote.
     """
     old = meta.status(pod)
     inits = container_statuses(pod, inputs, "initContainers")

@@ -1,6 +1,5 @@
-"""Reads a volume's VolumeAttachment.
-
-The controller manager and the driver's attacher attach it; the kubelet waits.
+"""Reads a CSI volume's VolumeAttachment.
+The controller manager and the driver's attacher attach the volume; the kubelet only waits for that.
 """
 
 from __future__ import annotations

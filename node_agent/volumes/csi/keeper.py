@@ -51,7 +51,7 @@ STEPS: Final = {
 
 @dataclass(frozen=True)
 class Shared:
-    """The dependencies shared by all of a node's keepers."""
+    """The dependencies that all of a node's CSI volume reconcilers share."""
 
     links: NodeLinks
     drivers: Drivers

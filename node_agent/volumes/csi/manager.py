@@ -50,7 +50,7 @@ class CsiManager:
         self._in_use = VolumesInUse(links, self._attaching, self._attached)
         self._shared = Shared(links, self.drivers, self._in_use, metrics)
         self._keepers: dict[str, Keeper] = {}
-        """The keepers by unique volume name."""
+        """The volume reconcilers by unique volume name."""
         self._keeping: dict[str, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._named: dict[tuple[str, str], Publication] = {}

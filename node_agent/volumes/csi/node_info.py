@@ -30,9 +30,8 @@ class NodeInfo:
         self._lock = asyncio.Lock()
 
     async def put(self, driver: str, info: pb.NodeGetInfoResponse | None) -> None:
-        """Publish a driver's info.
-
-        None removes it but keeps its labels, which volumes may use. May raise CsiError.
+        """Publish a driver's node ID and topology in the Node and CSINode. Raises CsiError on failure.
+        If `info` is None, remove the driver but keep its topology labels, which volumes may use.
         """
         if info is not None and not info.node_id:
             raise CsiError("error adding CSI driver node info: driverNodeID must not be empty")

@@ -1,4 +1,4 @@
-"""One pod's use of a CSI volume: the state shared between the pod's worker and the volume's keeper."""
+"""One pod's use of a CSI volume: the state shared between the pod's worker and the volume's reconciler."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ class Publication:
     """The pod's latest request. None for a publication recovered from disk, until its pod requests it again."""
     is_wanted: bool = True
     is_touched: bool = False
-    """Whether the driver may have published it, so that it must be unpublished."""
+    """Whether the driver may have published the volume, so that it must be unpublished."""
     is_live: bool = False
-    """Whether containers may mount it."""
+    """Whether containers may mount the volume."""
     is_confirmed: bool = False
-    """Whether this kubelet has published it successfully."""
+    """Whether this kubelet, rather than a previous one, has published the volume successfully."""
     is_gone: bool = False
     is_due: bool = False
-    """Whether the pod has made a request that the keeper has not completed."""
+    """Whether the pod has made a request that the volume's reconciler has not completed."""
     error: VolumeError | None = None
-    """Why it is not yet live, or not yet gone."""
+    """Why the volume is not yet mountable, or not yet unpublished."""
     news: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set when it becomes live, is gone, or has an error."""
+    """Set when the volume becomes mountable, is unpublished, or has an error."""
     space: Space | None = None
     measured_at_s: float | None = None

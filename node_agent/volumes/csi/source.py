@@ -20,7 +20,7 @@ VOLUMES: Final = f"volumes/{FOLDER}"
 DEVICES: Final = f"volumeDevices/{FOLDER}"
 """VOLUMES and DEVICES are relative to a pod's directory."""
 OWN_FOLDER: Final = "plugins/kubernetes.io/csi"
-"""Relative to the kubelet's root directory."""
+"""The directory for staged volumes and block devices, relative to the kubelet's root directory."""
 
 
 class InlineCsiVolume:

@@ -42,7 +42,7 @@ class Offer:
 
     abilities: frozenset[int]
     spec: JsonObject
-    """The spec of its CSIDriver; empty if it has none."""
+    """The spec of the driver's CSIDriver object; empty if it has none."""
     publish_context: Mapping[str, str]
     """The context that the driver returned when it attached the volume."""
 

@@ -49,7 +49,7 @@ class TreeCopy:
         self._is_stopped = True
 
     def read_ahead(self) -> None:
-        """Fill the pool while the files are being written."""
+        """Copy the files into a scratch pool while their writers still run, so that `build` has little left to copy."""
         os.makedirs(self._pool, mode=0o700)
         self._good_before_ns = os.stat(self._pool).st_ctime_ns - SETTLED_NS
         # A write through mmap changes a file's times only if the page was clean.
