@@ -191,7 +191,7 @@ async def _run(agent: NodeAgent, jobs: Sequence[Coroutine[object, object, None]]
     try:
         await whole
     except asyncio.CancelledError:
-        log.info("node agent ends")
+        log.info("kubelet is stopping")
     finally:
         for task in tasks:
             task.cancel()
@@ -212,5 +212,5 @@ if __name__ == "__main__":
         uvloop.run(main(settings))
     except (OSError, ValueError) as error:
         if settings.log_file:
-            log.error("the agent cannot run", error=error)
+            log.error("kubelet failed", error=error)
         sys.exit(f"node_agent: {error}")

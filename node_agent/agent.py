@@ -160,7 +160,7 @@ class NodeAgent:
             async with asyncio.timeout(TELL_S):
                 await self.registration.shut_down()
         except (ApiError, TimeoutError) as error:
-            log.warning("nobody hears that the node stops", error=error)
+            log.warning("cannot report the node shutdown to the API server", error=error)
         hands_over = self.config.shutdown_hands_over
         await shutdown.end_pods(self.pods.workers, self._stop_periods_s, hands_over=hands_over)
         shutdown.note_times(machine.stops, machine.metrics, start_s, self._host.clock.now())
@@ -267,7 +267,7 @@ class NodeAgent:
         try:
             await copier.recover()
         except OSError as error:
-            log.warning("what an interrupted copy has left stays", error=error)
+            log.warning("cannot clean up after an interrupted volume copy", error=error)
         await pods.wait_synced()
         local = LocalPath(one_node(self.config.node_name), LocalFolder(root), self._host, self._client, copier=copier)
         local.follow_node(self._node_informer.add_handler)
@@ -295,7 +295,7 @@ class NodeAgent:
                 await self._after_boot()
                 break
             except (RuntimeFailure, OSError) as error:
-                log.warning("the runtime is not ready yet", error=error)
+                log.warning("container runtime is not ready yet", error=error)
                 await asyncio.sleep(RETRY_S / 4)
         beside = [background.essential(self.relister.run(), "relist")]
         if self.machine.manifests is not None:
@@ -314,7 +314,7 @@ class NodeAgent:
         if self.machine.boots.is_new():
             for sandbox in await runtime.list_sandboxes():
                 await runtime.stop_sandbox(sandbox.id)
-                log.info("stale sandbox ended", pod=f"{sandbox.namespace}/{sandbox.name}", id=sandbox.id[:12])
+                log.info("stopped stale pod sandbox", pod=f"{sandbox.namespace}/{sandbox.name}", id=sandbox.id[:12])
             # Only now is it safe to free them at once. Later, an address may belong to a sandbox being created.
             network = self.machine.network
             network.free(await leaked_addresses(runtime, network))
@@ -342,7 +342,7 @@ class NodeAgent:
             self.machine.network.configure(cidrs)
         except OSError as error:
             self._network_error = f"container runtime network not ready: {error}"
-            log.error("pod network cannot be configured", error=error)
+            log.error("cannot configure the pod network", error=error)
             return
         self._pod_cidrs, self._network_error = cidrs, ""
         self._new_range.set()
@@ -356,7 +356,7 @@ class NodeAgent:
             try:
                 await end_sandboxes_outside(self.machine.runtime, self._pod_cidrs)
             except RuntimeFailure as error:
-                log.warning("pods may have addresses of before, trying again", error=error)
+                log.warning("cannot stop sandboxes with IPs outside the pod CIDR, retrying", error=error)
                 self._new_range.set()
                 await asyncio.sleep(RETRY_S)
 
@@ -373,7 +373,7 @@ class NodeAgent:
                 self.machine.cgroups.weigh(self._burstable_milli())
                 await self._keep_logs()
             except (RuntimeFailure, OSError) as error:
-                log.warning("upkeep failed, is tried again", error=error)
+                log.warning("housekeeping failed, will retry", error=error)
 
     def _wanted_containers(self) -> dict[str, str]:
         """Map the running containers and sandboxes of pods that are not being deleted to their sandboxes."""

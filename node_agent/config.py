@@ -19,7 +19,7 @@ IDS_PER_POD = 1 << 16
 
 def _id_count(text: str) -> int:
     if not text.isdecimal() or not 0 < int(text) < 1 << 31 or int(text) % IDS_PER_POD:
-        raise ValueError(f"{text!r}: a multiple of {IDS_PER_POD} is wanted, below {1 << 31}")
+        raise ValueError(f"{text!r}: must be a positive multiple of {IDS_PER_POD} below {1 << 31}")
     return int(text)
 
 

@@ -195,7 +195,7 @@ class Init:
             service.backoff_s = BACKOFF_FIRST_S
         service.due_s = now + service.backoff_s
         service.backoff_s = min(service.backoff_s * 2, BACKOFF_LAST_S)
-        _say(f"{service.name} ended with {service.exit}; next start in {service.due_s - now:.1f} s")
+        _say(f"{service.name} exited with {service.exit}; restarting in {service.due_s - now:.1f} s")
 
     def _report(self) -> None:
         with contextlib.suppress(OSError):

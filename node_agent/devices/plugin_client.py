@@ -101,7 +101,7 @@ class PluginClient:
         try:
             return answer.FromString(received)
         except DecodeError as error:
-            raise RpcError(Code.INTERNAL, f"the answer cannot be read: {error}") from None
+            raise RpcError(Code.INTERNAL, f"cannot decode the device plugin's response: {error}") from None
 
 
 def _said(error: RpcError) -> str:

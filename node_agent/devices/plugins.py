@@ -99,7 +99,7 @@ class DevicePlugins:
             self.validate(plugin)
             await self.register(plugin)
         except PluginError as error:
-            log.warning("a device plug-in is not registered", resource=plugin.name, error=error)
+            log.warning("cannot register device plugin", resource=plugin.name, error=error)
             raise RpcError(Code.UNKNOWN, str(error)) from None
         return b""
 
@@ -133,13 +133,13 @@ class DevicePlugins:
             self._following[plugin.name].cancel()
         following = self._follow(plugin.name, source, client)
         self._following[plugin.name] = background.spawn(following, f"devices {plugin.name}")
-        log.info("device plug-in registered", resource=plugin.name, endpoint=plugin.endpoint)
+        log.info("device plugin registered", resource=plugin.name, endpoint=plugin.endpoint)
 
     async def deregister(self, plugin: Plugin) -> None:
         source = self.sources.get(plugin.name)
         if source is not None and source.client is not None and source.client.endpoint == plugin.endpoint:
             self._following[plugin.name].cancel()
-            self._lose(plugin.name, source, "its socket is gone")
+            self._lose(plugin.name, source, "its socket was removed")
 
     async def _follow(self, resource: str, source: Source, client: PluginClient) -> None:
         """Track the plugin's device list. As upstream, an ended stream is not reopened: the plugin must register
@@ -148,7 +148,7 @@ class DevicePlugins:
         try:
             async for source.devices in client.lists():
                 self._changed(resource)
-            self._lose(resource, source, "it has ended its list")
+            self._lose(resource, source, "it closed the ListAndWatch stream")
         except Unexpected as error:
             self._lose(resource, source, error.cause)
         except Exception as error:  # Devices that are no longer tracked must not stay allocatable.
@@ -158,7 +158,7 @@ class DevicePlugins:
             await client.close()
 
     def _lose(self, resource: str, source: Source, why: str) -> None:
-        log.warning("a device plug-in is gone", resource=resource, why=why)
+        log.warning("device plugin disconnected", resource=resource, why=why)
         source.client, source.gone_at = None, self._clock.monotonic()
         self._changed(resource)
 

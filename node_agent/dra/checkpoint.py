@@ -43,7 +43,7 @@ class Checkpoint:
                     kept["namespace"], kept["name"], kept["uid"], kept["drivers"], kept["pod_uids"], devices
                 )
             except (KeyError, TypeError):
-                log.warning("the record of a prepared claim cannot be read", record=name)
+                log.warning("cannot read the checkpoint of a prepared ResourceClaim", record=name)
             else:
                 self.records[record.key] = record
 

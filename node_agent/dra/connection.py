@@ -56,7 +56,7 @@ class Connection:
             try:
                 devices = health_pb.NodeWatchResourcesResponse.FromString(body).devices
             except DecodeError as error:
-                raise RpcError(Code.INTERNAL, f"the driver's report cannot be read: {error}") from None
+                raise RpcError(Code.INTERNAL, f"cannot decode the driver's health report: {error}") from None
             yield [
                 (
                     (self.driver, item.device.pool_name, item.device.device_name),
@@ -80,7 +80,7 @@ class Connection:
             code = error.code
             raise ClaimError(f"{method}: rpc error: code = {_code_name(code)} desc = {error.message}") from None
         except DecodeError as error:
-            raise ClaimError(f"{method}: the driver's answer cannot be read: {error}") from None
+            raise ClaimError(f"{method}: cannot decode the driver's response: {error}") from None
         finally:
             took_s = self._clock.monotonic() - begun_s
             self._calls.observe(took_s, self.driver, _code_name(code), self._service + method)

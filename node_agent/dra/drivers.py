@@ -90,7 +90,7 @@ class Drivers:
     def validate(self, plugin: Plugin) -> None:
         where = f"DRA driver plugin {plugin.name} at endpoint {plugin.endpoint}"
         if field_selectors.escape(plugin.name) != plugin.name or not plugin.name:
-            raise PluginError(f"{where}: that is no name of a driver")
+            raise PluginError(f"{where}: invalid driver name")
         if not set(plugin.versions) & set(SERVICES):
             detail = f"none of services supported by the plugin ({', '.join(plugin.versions)}) are supported"
             raise PluginError(f"invalid supported gRPC versions of {where}: {detail} here ({', '.join(SERVICES)})")
@@ -103,7 +103,7 @@ class Drivers:
         try:
             self._store.keep(KIND, plugin.name, {"name": plugin.name})
         except OSError as error:
-            raise PluginError(f"the node cannot note the driver: {error}") from None
+            raise PluginError(f"cannot checkpoint the driver's registration: {error}") from None
         service = next(name for name in plugin.versions if name in SERVICES)
         channel = self._network.dial(f"unix:{plugin.endpoint}")
         connection = Connection(plugin.name, service, channel, self._clock, self._calls)
@@ -157,8 +157,12 @@ class Drivers:
                 await self._slices.delete_collection(fields=f"spec.nodeName={self._node_name},spec.driver={driver}")
                 break
             except ApiError as error:
-                log.warning("slices of a driver that is gone are left for now", driver=driver, error=error.message)
-        log.info("slices of a driver that is gone were deleted", driver=driver)
+                log.warning(
+                    "cannot delete the ResourceSlices of an unavailable driver, will retry",
+                    driver=driver,
+                    error=error.message,
+                )
+        log.info("deleted the ResourceSlices of an unavailable driver", driver=driver)
         del self._wipes[driver]
         if not self._of(driver):
             with contextlib.suppress(OSError):  # At worst, the slices are deleted again.

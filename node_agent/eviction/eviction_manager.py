@@ -68,7 +68,7 @@ class EvictionManager:
                     await self._until_gone(ended)
                 await self._collect_images(workers.values())
             except (RuntimeFailure, OSError, ValueError) as error:
-                log.warning("shortages cannot be judged", error=error)
+                log.warning("cannot check eviction thresholds", error=error)
 
     async def look(self, workers: Collection[PodWorker]) -> PodWorker | None:
         """Check the thresholds and reclaim resources. If that is not enough, evict one pod and return its worker.
@@ -84,7 +84,7 @@ class EvictionManager:
         if not due:
             return None
         resource = SIGNALS[due[0].signal]
-        log.warning("the node is short", signal=due[0].signal, resource=resource)
+        log.warning("eviction threshold met", signal=due[0].signal, resource=resource)
         self._context.recorder.event(
             self._registration.reference(), "Warning", "EvictionThresholdMet", f"Attempting to reclaim {resource}"
         )
@@ -107,12 +107,12 @@ class EvictionManager:
         for pod in rank([worker.pod for worker in active.values()], usage, short.signal):
             worker = active[meta.uid(pod)]
             message = eviction_message(pod, usage.get(worker.uid), short, level)
-            log.warning("pod is evicted", pod=meta.key(pod), why=message)
+            log.warning("evicting pod", pod=meta.key(pod), why=message)
             annotations = eviction_annotations(pod, usage.get(worker.uid), short)
             worker.evict(Failure("Evicted", message, disruption=message), self._grace_s(pod, short), annotations)
             self._context.metrics.evicted(short.signal)
             return worker
-        log.warning("the node is short, and no pod can be evicted", signal=short.signal)
+        log.warning("eviction threshold met, but no pod can be evicted", signal=short.signal)
         return None
 
     def _grace_s(self, pod: JsonObject, short: Threshold) -> int:
@@ -127,7 +127,7 @@ class EvictionManager:
             if worker.ended or not worker.is_active:
                 return
             await asyncio.sleep(CLEANUP_POLL_S)
-        log.warning("an evicted pod is not gone yet", pod=meta.key(worker.pod))
+        log.warning("timed out waiting for an evicted pod to terminate", pod=meta.key(worker.pod))
 
     async def _usage(self, workers: Iterable[PodWorker]) -> dict[str, PodConsumption]:
         memory: dict[str, dict[str, int]] = {}
@@ -182,7 +182,7 @@ class EvictionManager:
         for image in found if wanted is None else image_gc.enough(found, wanted):
             if image_gc.is_used(image, in_use(workers)):
                 continue  # A pod that uses it arrived in the meantime.
-            log.info("unused image is deleted", image=image.id, names=",".join(image.tags), bytes=image.size_bytes)
+            log.info("deleting unused image", image=image.id, names=",".join(image.tags), bytes=image.size_bytes)
             await self._context.runtime.remove_image(image.id)
             freed += image.size_bytes
         return freed

@@ -104,8 +104,8 @@ def check(config: Config) -> None:
     """Validate the image GC flags. Raises ValueError if one is out of range."""
     high, low = config.image_gc_high_threshold, config.image_gc_low_threshold
     if config.minimum_image_ttl_s < 0:
-        raise ValueError(f"--minimum-image-ttl-s {config.minimum_image_ttl_s:g}: an age is not negative")
+        raise ValueError(f"--minimum-image-ttl-s {config.minimum_image_ttl_s:g}: must not be negative")
     if not 0 <= high <= 100:
-        raise ValueError(f"--image-gc-high-threshold {high:g}: a percentage from 0 to 100")
+        raise ValueError(f"--image-gc-high-threshold {high:g}: must be a percentage from 0 to 100")
     if not 0 <= low <= 100:
-        raise ValueError(f"--image-gc-low-threshold {low:g}: a percentage from 0 to 100")
+        raise ValueError(f"--image-gc-low-threshold {low:g}: must be a percentage from 0 to 100")

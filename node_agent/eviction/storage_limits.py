@@ -85,7 +85,7 @@ class StorageLimits:
             try:
                 await self.look(list(workers.values()))
             except (RuntimeFailure, OSError) as error:
-                log.warning("disk usage cannot be told", error=error)
+                log.warning("cannot measure pod disk usage", error=error)
 
     async def look(self, workers: Iterable[PodWorker]) -> None:
         """Evict the pods that exceed their limits. Raises RuntimeFailure or OSError if measuring fails."""
@@ -108,6 +108,6 @@ class StorageLimits:
             }
             signal, message = overuse(pod, StorageUsage(await self._context.volumes.usage_bytes(pod), containers))
             if message:
-                log.info("pod uses too much disk", pod=meta.key(pod), why=message)
+                log.info("evicting pod that exceeds its storage limit", pod=meta.key(pod), why=message)
                 worker.evict(Failure("Evicted", message))
                 self._context.metrics.evicted(signal)

@@ -76,7 +76,7 @@ class HollowServer:
         try:
             await take_addresses(self._addresses.first, self._addresses.count)
         except CommandError as error:
-            log.warning("hollow nodes do not answer: their addresses cannot be routed here", error=error)
+            log.warning("cannot route the hollow nodes' addresses, so their kubelet API is unavailable", error=error)
             return
         await self.server.run()
 
@@ -86,7 +86,7 @@ class HollowServer:
         except KeyError:
             return NOT_FOUND
         if agent is None:
-            return StatusResponse(503, b"this node has no power\n")
+            return StatusResponse(503, b"this node is powered off\n")
         access = self._access.get(name)
         if access is None:
             access = self._access[name] = Access(name, self._clock, self._client)

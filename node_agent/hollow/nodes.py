@@ -62,7 +62,7 @@ class Config:
     key: str = option("", "PEM file of the key for --certificate", needs=("ca", "certificate"))
     cpus: float = option(32.0, "CPUs of each node")
     memory_bytes: int = option(256 << 30, "memory of each node")
-    max_pods: int = option(110, "how many pods a node takes")
+    max_pods: int = option(110, "maximum number of pods per node")
     labels: tuple[str, ...] = option((), "labels of each Node, KEY=VALUE,…")
     taints: tuple[str, ...] = option((), "taints of each Node when it registers, KEY=VALUE:EFFECT,…")
     listen_port: int = option(
@@ -147,7 +147,7 @@ class HollowNode:
             try:
                 await agent.run()
             except Exception:
-                log.exception("a hollow node's agent failed, starts again", node=self.name)
+                log.exception("hollow node's kubelet failed, restarting it", node=self.name)
             finally:
                 self.agent = None
             await asyncio.sleep(RESTART_S)
@@ -250,7 +250,7 @@ async def main(config: Config) -> None:
     try:
         await running
     except asyncio.CancelledError:
-        log.info("hollow nodes end")
+        log.info("hollow nodes are stopping")
     finally:
         await client.close()
 

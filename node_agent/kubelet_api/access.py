@@ -64,7 +64,7 @@ class Access:
         try:
             user = await self._user(certificate, authorization)
         except ApiError as error:
-            log.warning("a token cannot be reviewed", error=error.message)
+            log.warning("TokenReview failed", error=error.message)
             user = None
         if user is None:
             return 401, UNAUTHORIZED
@@ -77,7 +77,7 @@ class Access:
             try:
                 allowed = await self._may(user, {**attributes, "name": self._node_name})
             except ApiError as error:
-                log.warning("nobody says what a user may do", user=user.name, error=error.message)
+                log.warning("SubjectAccessReview failed", user=user.name, error=error.message)
                 return 500, f"Authorization error ({asked}, subresource={part})"
             if allowed:
                 return None

@@ -140,7 +140,7 @@ class ContainerLookup:
             async with asyncio.timeout(PATIENCE_S):
                 await self._pods.wait_known()
         except TimeoutError:
-            raise LookupFailure(503, "the node does not know its pods yet: no API server has told it") from None
+            raise LookupFailure(503, "the kubelet has not yet received its pods from the API server") from None
 
     async def _attempts(self, pod: JsonObject, container: str) -> list[Container]:
         """Return all instances of the named container, newest first."""

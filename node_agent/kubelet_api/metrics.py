@@ -150,7 +150,7 @@ def certificates(files: Mapping[str, str], now: float, errors: Mapping[str, int]
         except (OSError, ValueError):
             continue
         name = f"kubelet_certificate_manager_{kind}_ttl_seconds"
-        yield family("gauge", name, f"Seconds until the {kind} certificate ends.", left_s)
+        yield family("gauge", name, f"Seconds until the {kind} certificate expires.", left_s)
     for name, kind in (
         ("kubelet_certificate_manager_client_expiration_renew_errors", "client"),
         ("kubelet_server_expiration_renew_errors", "server"),

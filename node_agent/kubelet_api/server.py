@@ -180,14 +180,14 @@ class KubeletServer:
                 case ["metrics", "probes"]:
                     return _metrics(found.probes())
         except OSError as error:
-            return _text(500, f"what the node uses cannot be read: {message_of(error)}")
+            return _text(500, f"cannot read the node's resource usage: {message_of(error)}")
         return _text(404, "404 page not found")
 
     async def _host_logs(self, request: web.BaseRequest, path: str) -> web.StreamResponse:
         from aiohttp import web
 
         if request.query_string:
-            raise LookupFailure(400, "queries of the node's logs are not supported: only files are served")
+            raise LookupFailure(400, "node log queries are not supported; request a log file by its path")
         found = await asyncio.to_thread(host_logs.find, path)
         if isinstance(found, str):
             return web.Response(text=found, content_type="text/html")
@@ -268,7 +268,7 @@ class KubeletServer:
         transport = request.transport
         if transport is None:
             answer.close()
-            raise http1.HttpFailure("the client went away")
+            raise http1.HttpFailure("the client disconnected")
         client = take_over(transport, request.protocol)
         try:
             kept = {

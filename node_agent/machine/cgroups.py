@@ -188,7 +188,7 @@ class NodeCgroups:
         """Kill the processes of a pod or container, and their shims, since a hung shim blocks the runtime."""
         pids = self.pids(pod_uid, container_id)
         for pid in dict.fromkeys([*pids, *filter(None, map(_holder, pids))]):
-            log.warning("a process is killed that the runtime cannot end", pid=pid, uid=pod_uid)
+            log.warning("killing a process that the container runtime cannot stop", pid=pid, uid=pod_uid)
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
 
@@ -251,7 +251,7 @@ class NodeCgroups:
             if mount in self._mounts and os.path.exists(f"{folder}/hugetlb.{size}.{file}"):
                 _write(folder, f"hugetlb.{size}.{file}", limit)
             else:
-                log.warning("huge pages are not limited: the controller hugetlb is not mounted", group=path)
+                log.warning("cannot limit huge pages: the hugetlb cgroup controller is not mounted", group=path)
 
     def _enable(self, mount: str, path: str) -> None:
         """Enable the controllers in every cgroup from the root down to `path`."""
@@ -262,7 +262,7 @@ class NodeCgroups:
                 try:
                     _write(folder, "cgroup.subtree_control", f"+{controller}")
                 except OSError as error:
-                    log.debug("controller is not handed down", folder=folder, controller=controller, error=error)
+                    log.debug("cannot enable cgroup controller", folder=folder, controller=controller, error=error)
 
 
 def _working_set(folder: str, usage: str, inactive: str) -> int:
@@ -299,7 +299,7 @@ def _write(folder: str, name: str, value: object) -> None:
 def _kill_tree(folder: str) -> None:
     for path, _, _ in os.walk(folder):
         for pid in _processes(path):
-            log.warning("a process was left in a pod's cgroup, it is killed", pid=pid, folder=path)
+            log.warning("killing a leftover process in a pod's cgroup", pid=pid, folder=path)
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
 

@@ -123,7 +123,7 @@ class NodeFiles:
         except FileNotFoundError:
             return None
         except (OSError, ValueError) as error:
-            log.warning("a pod's allocation cannot be read", uid=uid, error=error)
+            log.warning("cannot read the pod's resource allocation checkpoint", uid=uid, error=error)
             return None
         return content if isinstance(content, dict) else None
 
@@ -148,8 +148,8 @@ class NodeFiles:
                 return parse_resolv_conf(file.read(64 << 10))
         except OSError as error:
             raise ConfigError(
-                f"open {self._resolv_conf}: {error.strerror}; give the node that file, "
-                "or set resolvConf to another one, or to an empty text for none"
+                f"open {self._resolv_conf}: {error.strerror}; create that file on the node, or set resolvConf to "
+                "another file, or to an empty string to use none"
             ) from None
 
     def forget_attempt(self, pod: JsonObject, container_name: str, attempt: int) -> None:
@@ -182,7 +182,7 @@ class NodeFiles:
         except FileNotFoundError:
             return
         except OSError as error:
-            log.warning("a pod's folder is not empty", folder=folder, error=error)
+            log.warning("cannot remove pod directory", folder=folder, error=error)
 
     def pod_uids(self) -> list[str]:
         uids = [name.rpartition("_")[2] for name in _names(self._logs) if name.count("_") >= 2]

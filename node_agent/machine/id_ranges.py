@@ -62,8 +62,8 @@ class IdRanges:
             if not any(start < other.host_id + other.length and other.host_id < start + length for other in taken):
                 return IdRange(start, length)
         raise ConfigError(
-            f"could not find an empty slot to allocate a user namespace: the node's {count} ranges are taken; "
-            f"give {OWNER} more ids in {self._etc}/subuid and {self._etc}/subgid"
+            f"could not find an empty slot to allocate a user namespace: all {count} ID ranges of the node are in "
+            f"use; give {OWNER} more IDs in {self._etc}/subuid and {self._etc}/subgid"
         )
 
     def _allowed(self) -> IdRange:
@@ -75,10 +75,12 @@ class IdRanges:
             return IdRange(self._length, NO_ID - self._length)
         where = f"{self._etc}/subuid and {self._etc}/subgid"
         if users != groups or len(users) != 1:
-            raise ConfigError(f"{where} must have one line for {OWNER}, and both the same")
+            raise ConfigError(f"{where} must each have exactly one line for {OWNER}, and the two must be identical")
         (found,) = users
         if found.host_id < self._length or found.host_id % self._length or found.length % self._length:
-            raise ConfigError(f"{where}: first id and count of {OWNER} must be multiples of {self._length}, not 0")
+            raise ConfigError(
+                f"{where}: the first ID and the count for {OWNER} must be nonzero multiples of {self._length}"
+            )
         return found
 
     def _subordinate(self, name: str) -> list[IdRange]:
@@ -90,7 +92,7 @@ class IdRanges:
         except FileNotFoundError:
             return []
         except ValueError:
-            raise ConfigError(f"{path}: {OWNER}:FIRST:COUNT is wanted") from None
+            raise ConfigError(f"{path}: expected a line of the form {OWNER}:FIRST:COUNT") from None
 
     def _record(self, uid: str, found: IdRange) -> None:
         mappings = [{"hostId": found.host_id, "containerId": 0, "length": found.length}]

@@ -24,7 +24,7 @@ def link_name(pod: str, namespace: str, container: str, container_id: str) -> st
 
 
 class LogLinks:
-    """The container log symlinks in one directory. The directory is scanned once, which also removes dangling links."""
+    """The container log symlinks in one directory, which is scanned once to find them and remove dangling ones."""
 
     def __init__(self, folder: str) -> None:
         self._folder = folder
@@ -43,7 +43,7 @@ class LogLinks:
             _unlink(path)
             os.symlink(log_path, path)
         except OSError as error:
-            log.warning("a container's log has no link", link=name, error=error)
+            log.warning("cannot create container log symlink", link=name, error=error)
             return
         links.setdefault(folder, {})[own] = name
 

@@ -39,7 +39,7 @@ class LogRotator:
                 await asyncio.to_thread(_drop_oldest, path, self._max_files - 1)
                 await asyncio.to_thread(rotated_logs.pack, path)
         except (RuntimeFailure, OSError) as error:
-            log.warning("a container's log is not rotated yet", container=container.name, error=error)
+            log.warning("cannot rotate container log, will retry", container=container.name, error=error)
 
     async def _rotate(self, container: ContainerStatus, reopen: Callable[[str], Awaitable[None]]) -> None:
         """Rename the log and have the runtime reopen it. Raises RuntimeFailure or OSError on failure."""

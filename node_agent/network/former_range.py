@@ -31,7 +31,9 @@ async def end_sandboxes_outside(runtime: Runtime, cidrs: Sequence[str]) -> None:
         if sandbox.host_network or all(any(item in each for each in networks) for item in addresses):
             continue
         await runtime.stop_sandbox(sandbox.id)
-        log.info("sandbox ended: its address is not of this node", pod=f"{sandbox.namespace}/{sandbox.name}")
+        log.info(
+            "stopped a sandbox whose IP is outside the node's pod CIDR", pod=f"{sandbox.namespace}/{sandbox.name}"
+        )
 
 
 def drop_former_gateways(cidrs: Sequence[str]) -> None:
@@ -49,7 +51,7 @@ def drop_former_gateways(cidrs: Sequence[str]) -> None:
                 if ipaddress.ip_address(item["local"]) not in ipaddress.ip_network(own):
                     _ip("addr", "del", f"{item['local']}/{item['prefixlen']}", "dev", POD_BRIDGE)
     except (OSError, subprocess.SubprocessError) as error:
-        log.warning("the pods' bridge may keep an address of a former range", error=error)
+        log.warning("cannot remove an old pod CIDR's address from the pod bridge", error=error)
 
 
 def _ip(*arguments: str) -> bytes:

@@ -53,18 +53,18 @@ class HostPorts:
             try:
                 await self.sync()
             except (CommandError, OSError) as error:
-                log.warning("cannot restore the rules of host ports", error=error)
+                log.warning("cannot restore hostPort rules", error=error)
                 self._due.set()
             await self._due.wait()
             await asyncio.sleep(SETTLE_S / 3)
 
     async def sync(self) -> None:
-        """Restore the missing rules of running pods, then remember the current rules. Raises CommandError or OSError."""
+        """Restore running pods' missing rules, then remember the current ones. Raises CommandError or OSError."""
         present = await self._read()
         if self._repairs(present):
             await asyncio.sleep(SETTLE_S)
             if lines := self._repairs(await self._read()):
-                log.info("restoring the rules of host ports")
+                log.info("restoring hostPort rules")
                 script = "\n".join(["*nat", *lines, "COMMIT", ""])
                 await run([f"{self._iptables}-restore", "--noflush", "-w", "5"], script)
             present = await self._read()

@@ -20,7 +20,7 @@ def link_mtu(address: str) -> int:
     try:
         links = json.loads(subprocess.run(command, capture_output=True, check=True, timeout=TIMEOUT_S).stdout or "[]")
     except (OSError, ValueError, subprocess.SubprocessError) as error:
-        log.warning("the MTU of the node's link is not known", address=address, error=error)
+        log.warning("cannot determine the MTU of the node's interface", address=address, error=error)
         return 0
     real = [link for link in links if "mtu" in link and "LOOPBACK" not in link["flags"] and link["ifname"] != TUNNEL]
     return int(real[0]["mtu"]) if real else 0

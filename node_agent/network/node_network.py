@@ -59,4 +59,4 @@ class CniNetwork:
     def free(self, addresses: Iterable[str]) -> None:
         for address in addresses:
             cni.free(self._config.cni_data_dir, address)
-            log.info("address freed that no pod holds", address=address)
+            log.info("released leaked pod IP", address=address)

@@ -87,7 +87,7 @@ class Enforcer:
         try:
             policy = None if gone else policy_of(obj)
         except (SelectorError, ValueError, TypeError, KeyError, AttributeError):
-            log.exception("policy left out: it cannot be understood", policy=meta.key(obj))
+            log.exception("ignoring invalid NetworkPolicy", policy=meta.key(obj))
             policy = None
         self._compiler.set_policy(meta.key(obj), policy)
 
@@ -95,7 +95,7 @@ class Enforcer:
         try:
             found = None if gone else built_in_of(obj)
         except (ValueError, TypeError, KeyError, AttributeError):
-            log.exception("addresses left out: they cannot be understood", slice=meta.key(obj))
+            log.exception("ignoring invalid EndpointSlice", slice=meta.key(obj))
             found = None
         self._compiler.set_built_in(meta.name(obj), found)
 
@@ -119,7 +119,7 @@ class Enforcer:
         try:
             await self._table.remove()
         except CommandError as error:
-            log.warning("rules of policies that are no more may have stayed", error=error)
+            log.warning("cannot remove stale NetworkPolicy rules", error=error)
 
     async def _loop(self) -> None:
         pause_s = RETRY_MIN_S
@@ -135,7 +135,7 @@ class Enforcer:
                 await self._table.apply(self._compiler.desired_rules())
                 pause_s, self.problems = RETRY_MIN_S, []
             except CommandError as error:
-                log.error("policies could not be enforced, trying again", error=error, pause_s=pause_s)
+                log.error("cannot apply NetworkPolicy rules, retrying", error=error, pause_s=pause_s)
                 if pause_s >= REPORT_AT_PAUSE_S:
                     self.problems = [cannot_restore("the rules of NetworkPolicies", error)]
                 self._wake.set()
@@ -145,6 +145,6 @@ class Enforcer:
     async def _look_after(self) -> None:
         while True:
             if await self._damage.wait(LOOK_AFTER_S, self._table.intact):
-                log.info("writing all rules again", reason="rules were taken away")
+                log.info("rewriting all rules", reason="rules were removed by another program")
                 self._is_damaged = True
                 self._wake.set()

@@ -42,13 +42,13 @@ class Interruption:
     async def run(self) -> None:
         """Wait for a spot notice, then drain the node until cancelled."""
         notice = await self._notice()
-        log.warning("the cloud takes this machine back", notice=notice)
-        self._warn("SpotInterruption", f"The node is drained: {notice}")
+        log.warning("received spot interruption notice", notice=notice)
+        self._warn("SpotInterruption", f"Draining the node: {notice}")
         while True:
             try:
                 await self._client.nodes.patch(self._node, {"spec": {"unschedulable": True}})
             except ApiError as error:
-                log.warning("the node is not cordoned yet", error=error.message)
+                log.warning("cannot cordon the node, retrying", error=error.message)
             else:
                 break
             await asyncio.sleep(POLL_S)
@@ -66,7 +66,7 @@ class Interruption:
             except MetadataError as error:
                 if str(error) != told:
                     told = str(error)
-                    log.warning("spot notices are not heard", error=told)
+                    log.warning("cannot poll for spot interruption notices", error=told)
             await asyncio.sleep(POLL_S)
 
     async def _evict(self, pod: JsonObject) -> None:
@@ -80,7 +80,7 @@ class Interruption:
         try:
             await self._client.pods.create(eviction, namespace=namespace, name=name, subresource="eviction")
         except ApiError as error:
-            log.info("a pod is not evicted yet", pod=meta.key(pod), error=error.message)
+            log.info("cannot evict pod, will retry", pod=meta.key(pod), error=error.message)
 
 
 def _is_evicted(pod: JsonObject) -> bool:

@@ -142,7 +142,7 @@ def allocatable_list(config: Config, capacity: Capacity) -> dict[str, str]:
         reserved["memory"] = quantity.parse(given.reserved_memory_bytes)
     for name, amount in reserved.items():
         if quantity.parse(found[name]) <= amount:
-            raise ValueError(f"{amount} of {name} are reserved, and the node has {found[name]}: pods get nothing")
+            raise ValueError(f"reserving {amount} of {name} leaves nothing for pods: the node has {found[name]}")
         found[name] = str(quantity.parse(found[name]) - amount)
     if huge_bytes := sum(capacity.huge_pages.values()):
         share = min(1.0, (config.node_memory_bytes or capacity.memory_bytes) / capacity.memory_bytes)

@@ -56,7 +56,10 @@ def thresholds(hard: Sequence[str], soft: Sequence[str] = (), grace: Sequence[st
     for text in grace:
         signal, equals, period = text.partition("=")
         if not equals or signal not in SIGNALS:
-            raise ValueError(f"--eviction-soft-grace-period {text}: SIGNAL=DURATION, of {', '.join(SIGNALS)}")
+            raise ValueError(
+                f"--eviction-soft-grace-period {text}: expected SIGNAL=DURATION, where SIGNAL is one of "
+                f"{', '.join(SIGNALS)}"
+            )
         periods[signal] = durations.parse_go(period)
     result = [_threshold(text, "--eviction-hard", 0.0) for text in hard]
     for text in soft:
@@ -71,11 +74,11 @@ def thresholds(hard: Sequence[str], soft: Sequence[str] = (), grace: Sequence[st
 def _threshold(text: str, flag: str, grace_s: float) -> Threshold:
     signal, less, value = text.partition("<")
     if not less or signal not in SIGNALS:
-        raise ValueError(f"{flag} {text}: SIGNAL<VALUE, with a signal of {', '.join(SIGNALS)}")
+        raise ValueError(f"{flag} {text}: expected SIGNAL<VALUE, where SIGNAL is one of {', '.join(SIGNALS)}")
     if value.endswith("%"):
         percent = float(value.removesuffix("%"))
         if not 0 <= percent < 100:
-            raise ValueError(f"{flag} {text}: a percentage from 0% to under 100%")
+            raise ValueError(f"{flag} {text}: the percentage must be at least 0% and below 100%")
         return Threshold(signal, percent=percent, grace_s=grace_s)
     return Threshold(signal, amount=quantity.value(value), grace_s=grace_s)
 

@@ -133,7 +133,7 @@ class Registration:
             async with asyncio.timeout(FRESH_S):
                 return await self._nodes.get(self._config.node_name)
         except (ApiError, TimeoutError) as error:
-            log.warning("the node cannot be read", error=error)
+            log.warning("cannot get the Node, using the cached copy", error=error)
             return self.node()
 
     def reference(self) -> JsonObject:
@@ -191,7 +191,7 @@ class Registration:
                 self._recorder.event(self.reference(), "Normal", "Starting", "Starting kubelet.")
                 return node
             except ApiError as error:
-                log.warning("node is not registered yet", code=error.code, error=error.message)
+                log.warning("cannot register the node, retrying", code=error.code, error=error.message)
                 await asyncio.sleep(pause_s * (0.5 + self._host.rng.random()))
                 pause_s = min(REGISTER_RETRY_MAX_S, pause_s * 2)
 
@@ -226,7 +226,7 @@ class Registration:
                     is_told = not self._config.other_cni and self._network_problem()
                     wait_s = min(wait_s, CNI_POLL_S if is_late or is_told else NOT_READY_POLL_S)
             except ApiError as error:
-                log.warning("node status was not written", code=error.code, error=error.message)
+                log.warning("cannot update node status", code=error.code, error=error.message)
                 if error.code == 404:
                     self.on_deleted()
                     await self.register()
@@ -290,7 +290,7 @@ class Registration:
             short = pressure.thresholds_met(self._thresholds, self._facts.signals())
             self.pressure = self._lasting(pressure.pressure(short), now_s)
         except OSError as error:
-            log.warning("shortages cannot be told", error=error)
+            log.warning("cannot read eviction signals", error=error)
         return Present(
             *(self._host.clock.now(), ready, message, self.pressure, self._version, self._images),
             runtime=self._runtime_health,
@@ -338,7 +338,7 @@ class Registration:
             return ""
         present = {tag for image in self._images for tag in image.tags}
         missing = [name for name in self._config.pinned_images if present.isdisjoint(image_names(name))]
-        return f"container runtime not ready: images are still loaded: {', '.join(missing)}" if missing else ""
+        return f"container runtime not ready: still loading images: {', '.join(missing)}" if missing else ""
 
     async def run_lease(self) -> None:
         """Renew the lease every quarter of its duration, retrying failures with backoff."""
@@ -351,7 +351,7 @@ class Registration:
                 pause_s = RETRY_MIN_S
                 await asyncio.sleep(period_s * (1 + 0.04 * self._host.rng.random()))
             except ApiError as error:
-                log.warning("lease was not renewed", code=error.code, error=error.message)
+                log.warning("cannot renew node lease", code=error.code, error=error.message)
                 lease = None
                 await asyncio.sleep(pause_s * (0.5 + self._host.rng.random()))
                 pause_s = min(RETRY_MAX_S, pause_s * 2)

@@ -28,7 +28,7 @@ class FolderWatch:
         self._descriptor: int = libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)
         self._polls = self._descriptor < 0
         if self._polls:
-            log.warning("folders are polled: no inotify instance", error=os.strerror(ctypes.get_errno()))
+            log.warning("inotify is unavailable, polling directories instead", error=os.strerror(ctypes.get_errno()))
         else:
             asyncio.get_running_loop().add_reader(self._descriptor, self._read)
 

@@ -77,7 +77,7 @@ class PluginRegistry:
             for folder in (self._folder, os.path.join(self._root_dir, "plugins")):
                 os.makedirs(folder, mode=0o750, exist_ok=True)
         except OSError as error:
-            log.warning("the folder of plug-ins cannot be made", error=error)
+            log.warning("cannot create the plugin directories", error=error)
 
     def _look(self, watch: FolderWatch) -> dict[str, Identity]:
         found: dict[str, Identity] = {}
@@ -112,11 +112,11 @@ class PluginRegistry:
         try:
             plugin, handler = await shake_hands(channel, path, self._handler)
         except PluginError as error:
-            log.warning("a plug-in is not registered", socket=path, error=error)
+            log.warning("cannot register plugin", socket=path, error=error)
         except Exception:
-            log.exception("a plug-in's handler failed", socket=path)
+            log.exception("plugin handler failed", socket=path)
         else:
-            log.info("plug-in registered", type=plugin.type, name=plugin.name, endpoint=plugin.endpoint)
+            log.info("plugin registered", type=plugin.type, name=plugin.name, endpoint=plugin.endpoint)
             return plugin, handler
         finally:
             await channel.close()
@@ -129,9 +129,9 @@ class PluginRegistry:
 async def _deregister(plugin: Plugin, handler: PluginHandler) -> None:
     try:
         await handler.deregister(plugin)
-        log.info("plug-in deregistered", type=plugin.type, name=plugin.name)
+        log.info("plugin deregistered", type=plugin.type, name=plugin.name)
     except Exception:
-        log.exception("a plug-in's handler failed", name=plugin.name)
+        log.exception("plugin handler failed", name=plugin.name)
 
 
 def _entries(folder: str) -> list[tuple[str, os.stat_result]]:

@@ -105,7 +105,9 @@ class Stopper:
             cgroups.kill(uid)
             await asyncio.sleep(KILL_S)
         if pids := cgroups.pids(uid):
-            raise RuntimeFailure(f"{len(pids)} of its processes survive SIGKILL, such as pid {pids[0]} on its node")
+            raise RuntimeFailure(
+                f"{len(pids)} of the pod's processes survived SIGKILL, such as PID {pids[0]} on its node"
+            )
 
     async def _end(
         self,
@@ -147,7 +149,9 @@ class Stopper:
             async with asyncio.timeout(grace_s):
                 await run_handler(self._context, pod, handler, container, status.id, pod_ips)
         except TimeoutError:
-            log.warning("preStop took the whole grace period", pod=meta.key(pod), container=status.name)
+            log.warning(
+                "preStop hook did not finish within the grace period", pod=meta.key(pod), container=status.name
+            )
         except HookError as error:
             log.warning("preStop hook failed", pod=meta.key(pod), container=status.name, error=error)
             # The hook's command and output may hold secrets, so they stay out of the Event, as upstream.
@@ -208,7 +212,7 @@ async def clear(step: Callable[[str], Awaitable[None] | None], pod_uid: str, wha
             await asyncio.sleep(KILL_S)
         else:
             return None
-    log.warning("something of a pod is left; it is removed later", what=what, uid=pod_uid, error=problem)
+    log.warning("pod cleanup step failed, will retry", what=what, uid=pod_uid, error=problem)
     return problem
 
 

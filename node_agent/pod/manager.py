@@ -115,7 +115,7 @@ class PodManager:
                 return
             workers = [self._workers[meta.uid(victim)] for victim in victims]
             for worker in workers:
-                log.info("pod is preempted", pod=meta.key(worker.pod), by=meta.key(pod))
+                log.info("preempting pod", pod=meta.key(worker.pod), by=meta.key(pod))
                 worker.evict(failure, worker.grace_s)
                 self._context.metrics.preemptions[(lack["resource"],)] += 1
             while any(worker.has_object and worker.is_active for worker in workers):  # noqa: ASYNC110  # seldom
@@ -164,7 +164,7 @@ class PodManager:
             try:
                 worker.reconsider()
             except OSError as error:
-                log.warning("a resize cannot be granted yet", pod=meta.key(worker.pod), error=error)
+                log.warning("cannot allocate pod resize yet", pod=meta.key(worker.pod), error=error)
 
     async def run(self, relister: Relister, after: Callable[[], Awaitable[None]]) -> None:
         """Await `after`, then manage pods until cancelled. Containers keep running for the next kubelet to adopt."""
@@ -206,7 +206,7 @@ class PodManager:
             try:
                 listed = await context.pods.list(fields=f"spec.nodeName={context.settings.node_name}")
             except ApiError as error:
-                log.warning("pods without an object are left for now", code=error.code, error=error.message)
+                log.warning("cannot list pods, postponing orphan cleanup", code=error.code, error=error.message)
                 return
             existing = dict.fromkeys(meta.uid(pod) for pod in listed.items)
         self._cleared = True
@@ -224,14 +224,14 @@ class PodManager:
                 await context.volumes.tear_down(uid)
                 context.files.remove(uid)
                 await context.claims.unprepare(uid)
-                log.info("cleared what was left of a pod", uid=uid)
+                log.info("cleaned up orphaned pod", uid=uid)
             except (OSError, RuntimeFailure, ClaimError) as error:
-                log.warning("what is left of a pod cannot be cleared", uid=uid, error=error)
+                log.warning("cannot clean up orphaned pod", uid=uid, error=error)
 
     def end_orphan(self, sandbox: Sandbox) -> None:
         """Terminate a sandbox's pod unless a worker already manages it."""
         if sandbox.uid not in self._workers:
-            log.info("a pod runs that has no object; it is ended", pod=f"{sandbox.namespace}/{sandbox.name}")
+            log.info("terminating orphaned pod that has no API object", pod=f"{sandbox.namespace}/{sandbox.name}")
             self.begin(_skeleton(sandbox.namespace, sandbox.name, sandbox.uid), has_object=False)
 
     # Informer handlers

@@ -79,7 +79,7 @@ class PodRunner:
             await context.volumes.set_up(pod, self._starter.surroundings(pod, seen.ips), local.warn)
             self._volume_failures, local.status.blocked = 0, None
         except ConfigError as error:
-            log.info("pod waits", pod=meta.key(pod), error=error)
+            log.info("pod is not ready to start", pod=meta.key(pod), error=error)
             local.status.update(seen)
             return RETRY_MIN_S
         except VolumeError as error:
@@ -207,7 +207,7 @@ class PodRunner:
             self._crash_loop(find_container(local.pod, source.name) or {}, self._crashes.delay_s(source.name))
             return wait_s
         self._crashes.failed(source.name, now)
-        log.info("all containers begin anew", pod=meta.key(local.pod), container=source.name, code=source.exit_code)
+        log.info("restarting all containers", pod=meta.key(local.pod), container=source.name, code=source.exit_code)
         status.update(seen, restarting=True)
         running = [item for item in containers if item in seen.running()]
         await local.stopper.stop_each(local.pod, running, seen.ips)
@@ -244,14 +244,14 @@ class PodRunner:
             await self._context.claims.prepare(self._local.reporter.pod)
         except ClaimError as error:
             self._local.warn("FailedPrepareDynamicResources", f"Failed to prepare dynamic resources: {error}")
-            log.warning("devices were not prepared", pod=key, error=error)
+            log.warning("cannot prepare dynamic resources", pod=key, error=error)
             return False
         try:
             async with self._context.sandbox_slots:
                 sandbox_id = await self._context.runtime.run_sandbox(config)
         except RuntimeFailure as failure:
             self._local.warn("FailedCreatePodSandBox", f"Failed to create pod sandbox: {failure.message}")
-            log.warning("sandbox was not created", pod=key, error=failure.message)
+            log.warning("cannot create pod sandbox", pod=key, error=failure.message)
             return False
         log.info("sandbox created", pod=key, id=sandbox_id[:12], attempt=config.attempt)
         return True
@@ -285,7 +285,7 @@ class PodRunner:
             container_id = await self._starter.start(local.reporter.local, container, sandbox_id, config, seen)
         except StartError as error:
             local.status.waiting[name] = Waiting(error.reason, error.message)
-            log.info("container waits", pod=meta.key(local.pod), container=name, reason=error.reason)
+            log.info("container is waiting", pod=meta.key(local.pod), container=name, reason=error.reason)
             return error.retry_s
         self._started[name] = now
         local.status.waiting.pop(name, None)

@@ -29,9 +29,9 @@ async def with_users(context: PodContext, pod: JsonObject, config: rt.SandboxCon
         config = replace(config, handler=context.settings.user_namespaces_handler)
     if config.handler not in able:
         who = f'RuntimeClass handler "{config.handler}"' if config.handler else "runtime"
-        advice = "the node needs containerd 2.0 and runc 1.2, or newer ones"
+        advice = "the node needs at least containerd 2.0 and runc 1.2"
         if others := [name for name in able if name]:
-            advice = f"name a RuntimeClass whose handler is {' or '.join(others)}"
+            advice = f"use a RuntimeClass whose handler is {' or '.join(others)}"
         raise ConfigError(f"can't set `spec.hostUsers: false`, {who} does not support user namespaces: {advice}")
     return replace(config, security=replace(config.security, users=context.files.id_range(meta.uid(pod))))
 
@@ -56,6 +56,6 @@ async def fitted(
         if entry["recursiveReadOnly"] == "Enabled":
             raise ConfigError(
                 f'volume "{entry["name"]}" requested recursive read-only mode, but it is not supported by the '
-                "runtime: the node needs containerd 2.0 or newer; IfPossible does without"
+                "runtime: the node needs containerd 2.0 or newer; use IfPossible to run without it"
             )
     return config

@@ -60,7 +60,7 @@ def note_times(store: Store, metrics: AgentMetrics, start_s: float, end_s: float
     try:
         store.keep(*RECORD, {"start_s": start_s, "end_s": end_s})
     except OSError as error:
-        log.warning("the times of the node's stop cannot be kept", error=error)
+        log.warning("cannot save the node shutdown times", error=error)
 
 
 def periods(config: Config) -> tuple[float, float]:
@@ -100,7 +100,7 @@ async def end_pods(workers: Mapping[str, PodWorker], periods_s: tuple[float, flo
             for worker in group
             if not worker.ended
         ]
-        log.info("pods end with the node", count=len(ending), critical=is_critical, within_s=period_s)
+        log.info("terminating pods for node shutdown", count=len(ending), critical=is_critical, within_s=period_s)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(period_s + KILL_S):
                 await asyncio.gather(*ending)

@@ -145,13 +145,13 @@ class PodTerminator:
         context.files.remove(local.uid)
         context.images.forget(local.uid)
         await local.reporter.delete()
-        log.info("pod ended", pod=meta.key(local.pod), uid=local.uid)
+        log.info("pod terminated and removed", pod=meta.key(local.pod), uid=local.uid)
 
     async def _tear_down_volumes(self) -> None:
         local = self._local
         await self._context.volumes.release(local.uid, local.warn)
         problem = await clear(self._context.volumes.tear_down, local.uid, "volumes")
         if problem is not None:
-            local.warn("FailedUnMount", f"UnmountVolume.TearDown failed, is tried again : {problem}")
+            local.warn("FailedUnMount", f"UnmountVolume.TearDown failed, will retry : {problem}")
         if any(volume.get("image") for volume in meta.spec(local.pod).get("volumes") or ()):
             await self._context.runtime.close_images(local.uid)

@@ -255,13 +255,13 @@ class PodWorker:
             log.warning("runtime call failed", pod=meta.key(self.pod), error=failure.message)
             self._complain(f"error determining status: {failure.message}")
         except ClaimError as error:
-            log.warning("devices were not given back", pod=meta.key(self.pod), error=error)
+            log.warning("cannot unprepare dynamic resources", pod=meta.key(self.pod), error=error)
             self._complain(str(error))
         except OSError as error:
             log.warning("node operation failed", pod=meta.key(self.pod), error=error)
             self._complain(f"error preparing pod: {message_of(error)}")
         except Exception as error:
-            log.exception("pod pass failed", pod=meta.key(self.pod))
+            log.exception("pod sync failed", pod=meta.key(self.pod))
             self._complain(f"internal error of the kubelet: {message_of(error)}")
         else:
             self._retry_s, self._steady = RETRY_MIN_S, True

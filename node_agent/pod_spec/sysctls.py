@@ -41,13 +41,11 @@ def allowlist(patterns: Iterable[str]) -> dict[str, str]:
     for text in patterns:
         pattern = with_dots(text)
         if not _PATTERN.fullmatch(pattern):
-            raise ValueError(
-                f"--allowed-unsafe-sysctls: {text!r} is no name of a sysctl, also none with * at its end"
-            )
+            raise ValueError(f"--allowed-unsafe-sysctls: {text!r} is not a sysctl name or a prefix ending in *")
         namespace = next((value for name, value in _NAMESPACED.items() if pattern.startswith(name)), None)
         if namespace is None:
             raise ValueError(
-                f"--allowed-unsafe-sysctls: {text!r} belongs to no namespace, so it is the whole machine's"
+                f"--allowed-unsafe-sysctls: {text!r} is not namespaced, so it would affect the whole machine"
             )
         result[pattern] = namespace
     return result

@@ -60,7 +60,7 @@ def modes(config: Config) -> tuple[list[Mode], list[Mode]]:
         return nftables, iptables
     if config.proxy_mode == "none":
         return [], []
-    sys.exit(f"--proxy-mode={config.proxy_mode} is not supported: iptables, nftables or none")
+    sys.exit(f"--proxy-mode={config.proxy_mode} is not supported: use iptables, nftables or none")
 
 
 async def clear(others: list[Mode]) -> None:
@@ -69,7 +69,7 @@ async def clear(others: list[Mode]) -> None:
         try:
             await mode.remove()
         except CommandError as error:
-            logs.get("node_agent.proxy").warning("rules of the other mode may have stayed", error=error)
+            logs.get("node_agent.proxy").warning("cannot remove the other proxy mode's rules", error=error)
 
 
 def set_sysctls() -> None:
@@ -80,7 +80,7 @@ def set_sysctls() -> None:
             if path.read_text().strip() != value:
                 path.write_text(value)
         except OSError as error:
-            log.warning("sysctl stays as it is", name=name, error=error)
+            log.warning("cannot set sysctl", name=name, error=error)
 
 
 def is_liberal() -> bool:
@@ -114,7 +114,7 @@ async def main(config: Config) -> None:
     if config.load_balancer_lease_s <= FENCE_S:
         sys.exit(f"--load-balancer-lease-s={config.load_balancer_lease_s} must be more than {FENCE_S}")
     if config.cni not in ("auto", "vxlan", "none"):
-        sys.exit(f"--cni={config.cni} is not supported: auto, vxlan or none")
+        sys.exit(f"--cni={config.cni} is not supported: use auto, vxlan or none")
     host, calls = real_host(), ApiCalls(real_host().clock)
     async with client_of(config, "kube-proxy", calls) as client:
         events = EventRecorder(client, host, "kube-proxy", node=config.node_name)

@@ -99,7 +99,7 @@ class Conntrack:
 
     async def _one_by_one(self, entries: Sequence[Deletion]) -> None:
         if len(entries) > MAX_COMMANDS:
-            log.warning("too many connection tracking entries to forget at once", entries=len(entries))
+            log.warning("too many stale conntrack entries; the rest are left to expire", entries=len(entries))
         for arguments in entries[:MAX_COMMANDS]:
             if self._missing:
                 return
@@ -107,4 +107,4 @@ class Conntrack:
                 await run([*self._command, *arguments], allowed=(0, 1))
             except CommandError as error:
                 self._missing = "No such file" in str(error)
-                log.warning("connection tracking entries stay", error=error)
+                log.warning("cannot delete stale conntrack entries", error=error)

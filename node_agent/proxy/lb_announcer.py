@@ -123,11 +123,11 @@ class LanAddresses:
                 if link["ifname"] != TUNNEL and any(item.get("local") == self._node_ip for item in link["addr_info"]):
                     name = str(link["ifname"])
                     if len(name) + 1 + len(LABEL) > LABEL_CHARS:
-                        raise command.CommandError(f"device {name}: its name is too long for a label of addresses")
+                        raise command.CommandError(f"interface {name}: its name is too long to add an address label")
                     self._device = name
                     break
             else:
-                raise command.CommandError(f"no device has the node's address {self._node_ip}")
+                raise command.CommandError(f"no interface has the node's address {self._node_ip}")
         return self._device
 
 
@@ -219,7 +219,7 @@ class LoadBalancerAnnouncer:
         await self._addresses.hold(names, life_s)
         fresh = [name for name in names if name not in present]
         if fresh:
-            log.info("answering for load balancer addresses", addresses=",".join(fresh))
+            log.info("announcing load balancer addresses", addresses=",".join(fresh))
             await self._addresses.announce(fresh)
 
     async def _renew(self, names: Sequence[str], seen: str) -> None:

@@ -41,7 +41,7 @@ class Nftables:
         except CommandError as error:
             if not found:
                 raise
-            log.warning("clients lose their endpoints: the table cannot be kept", error=error)
+            log.warning("cannot preserve session affinity, recreating the nftables table", error=error)
             await self._apply(nftables_rules.emptied(self._family, (), ()) + lines)
         self._held = held
 

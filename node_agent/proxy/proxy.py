@@ -241,7 +241,7 @@ class Proxy:
             now = self._host.clock.monotonic()
             due = now - last >= self._config.full_sync_period_s and not self._is_large()
             if due or is_damaged:
-                log.info("writing all rules again", reason="period" if due else "rules were taken away")
+                log.info("rewriting all rules", reason="period" if due else "rules were removed by another program")
                 last = now
                 self._all_again()
             await self._health.retry()
@@ -264,7 +264,7 @@ class Proxy:
             try:
                 await self._sync()
             except CommandError as error:
-                log.error("rules could not be written, trying again", error=error, pause_s=pause_s)
+                log.error("cannot write Service rules, retrying", error=error, pause_s=pause_s)
                 if pause_s >= REPORT_AT_PAUSE_S:
                     self.problems = [cannot_restore("the rules of Services", error)]
                 self._all_again()
@@ -319,7 +319,7 @@ class Proxy:
             try:
                 result += service_ports.service_ports(service, slices, self._node, family)
             except (KeyError, TypeError, ValueError, AttributeError):
-                log.exception("service left out: it cannot be understood", service=key)
+                log.exception("ignoring invalid Service", service=key)
         return tuple(result)
 
     async def _check_health(self, key: str, ports: Sequence[ServicePort]) -> None:

@@ -139,7 +139,7 @@ def node_port_cidrs(given: Sequence[str], node_ips: Sequence[str]) -> tuple[str,
         texts = node_ips if list(given) == ["primary"] else given
         return tuple(str(ipaddress.ip_network(text, strict=False)) for text in texts)
     except ValueError:
-        raise ValueError(f"--nodeport-addresses={','.join(given)}: ranges, or `primary` alone") from None
+        raise ValueError(f"--nodeport-addresses={','.join(given)}: expected CIDRs, or `primary` by itself") from None
 
 
 def ignored(service: JsonObject) -> bool:

@@ -147,7 +147,7 @@ class ResourceManagers(Assignments):
         try:
             self._save()
         except OSError as error:
-            log.warning("a manager's state is not written", error=error)
+            log.warning("cannot write resource manager checkpoint", error=error)
         if self._pool is not None:
             self._pool.changed()
 

@@ -63,7 +63,7 @@ def make(config: Config, read_layout: Callable[[], Layout]) -> Policies:
     if (memory or topology) and len(layout.numa) > given.most_numa_nodes:
         raise ValueError(
             f"the topology and memory managers are unsupported on machines with more than {given.most_numa_nodes} "
-            f"NUMA nodes; the topology manager's option {settings.MOST_NODES} raises that"
+            f"NUMA nodes; raise the limit with the topology manager option {settings.MOST_NODES}"
         )
     return Policies(cpus, memory, topology, config.topology_manager_scope == "pod")
 
@@ -77,6 +77,7 @@ def _check_reserved_memory(config: Config, given: settings.Settings, layout: Lay
     said = given.reserved_memory_bytes
     if not said or said != kept:
         raise ValueError(
-            f"reservedMemory adds up to {quantity.of_bytes(said)} of memory, and has to be {quantity.of_bytes(kept)} "
-            "and more than nothing: that of kubeReserved and systemReserved, with memory.available of evictionHard"
+            f"reservedMemory adds up to {quantity.of_bytes(said)} of memory, but must be nonzero and equal "
+            f"{quantity.of_bytes(kept)}: the sum of kubeReserved, systemReserved and memory.available in "
+            "evictionHard"
         )

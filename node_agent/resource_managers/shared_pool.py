@@ -54,7 +54,7 @@ class SharedPool:
         try:
             running = [item for item in await self._runtime.list_containers() if item.state is State.RUNNING]
         except RuntimeFailure as failure:
-            log.info("containers' CPUs are not looked at yet", error=failure.message)
+            log.info("cannot list containers to update their cpusets, will retry", error=failure.message)
             return False
         for container_id in known.difference(item.id for item in running):
             del self._applied[container_id]
@@ -66,6 +66,8 @@ class SharedPool:
                 await self._runtime.update_container(item.id, Resources(cpuset_cpus=cpus))
                 self._applied[item.id] = cpus
             except RuntimeFailure as failure:
-                log.warning("a container's CPUs are not set yet", id=item.id[:12], cpus=cpus, error=failure.message)
+                log.warning(
+                    "cannot update container cpuset, will retry", id=item.id[:12], cpus=cpus, error=failure.message
+                )
                 is_done = False
         return is_done

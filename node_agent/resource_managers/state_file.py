@@ -36,7 +36,9 @@ class StateFile:
         except FileNotFoundError:
             pass
         except (OSError, ValueError, LookupError, TypeError, AttributeError) as error:
-            log.error("a manager's state cannot be read, it begins anew", file=path, error=repr(error))
+            log.error(
+                "cannot read resource manager checkpoint, starting with empty state", file=path, error=repr(error)
+            )
             self._written = None
 
     def save(self) -> None:

@@ -112,13 +112,13 @@ def _read(file: str) -> JsonObject:
     with open(file, "rb") as opened:
         data = opened.read(MAX_FILE_BYTES + 1)
     if len(data) > MAX_FILE_BYTES:
-        raise ValueError(f"it has more than {MAX_FILE_BYTES} bytes")
+        raise ValueError(f"it is larger than {MAX_FILE_BYTES} bytes")
     try:
         spec = json.loads(data)
     except (ValueError, RecursionError):
         spec = yaml_io.load(data)
     if not isinstance(spec, dict):
-        raise ValueError("it is no mapping")
+        raise ValueError("it is not a mapping")
     return spec
 
 
@@ -195,5 +195,5 @@ def _node(node: JsonObject, made: str) -> rt.Device:
     for field, value in actual.items():
         wanted = node.get(field)
         if wanted and (wanted & 0o7777 if field == "fileMode" else wanted) != value:
-            raise ValueError(_needs_runtime(f"a device node with another {field} than {source}"))
+            raise ValueError(_needs_runtime(f"a device node whose {field} differs from that of {source}"))
     return rt.Device(node["path"], source, node.get("permissions") or "rwm")

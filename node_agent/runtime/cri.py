@@ -86,7 +86,7 @@ class CriRuntime:
         except RpcError as error:
             raise _failure(error) from None
         except DecodeError as error:
-            raise rt.RuntimeFailure(f"{method}: the runtime's answer cannot be read: {error}") from None
+            raise rt.RuntimeFailure(f"{method}: cannot decode the runtime's response: {error}") from None
 
     async def version(self) -> tuple[str, str]:
         got = await self.call("Version", pb.VersionRequest(), pb.VersionResponse, timeout_s=READ_TIMEOUT_S)
@@ -317,7 +317,7 @@ class CriRuntime:
         except RpcError as error:
             raise _failure(error) from None
         except DecodeError as error:
-            raise rt.RuntimeFailure(f"the runtime's event cannot be read: {error}") from None
+            raise rt.RuntimeFailure(f"cannot decode the runtime's event: {error}") from None
 
     async def _stubborn(self, method: str, request: Message, answer: type[M], timeout_s: float) -> None:
         """Make a stop or remove call, treating NotFound as success and retrying a broken shim connection."""

@@ -67,7 +67,7 @@ class _FakeContainer:
             raise rt.RuntimeFailure("failed to create containerd task: told to fail")
         for name in NUMBERS:
             if not re.fullmatch(r"\d{0,9}(\.\d{1,3})?", self.setting(name)):
-                raise rt.RuntimeFailure(f"annotation {PREFIX}{name}: {self.setting(name)!r} is no number")
+                raise rt.RuntimeFailure(f"annotation {PREFIX}{name}: {self.setting(name)!r} is not a number")
 
 
 class FakeRuntime:

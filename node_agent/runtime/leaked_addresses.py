@@ -45,4 +45,4 @@ async def free_leaked_addresses(runtime: Runtime, addresses: AddressLeases) -> N
             addresses.free(dict(now.items() & before.items()))
             before = now
         except (RuntimeFailure, OSError) as error:
-            log.warning("addresses without a pod stay, trying again", error=error)
+            log.warning("cannot release leaked pod IPs, will retry", error=error)

@@ -37,7 +37,7 @@ def mend(sandbox_id: str) -> None:
     except FileNotFoundError:
         return
     except (OSError, ValueError, KeyError, StopIteration) as error:
-        log.warning("a pod's link stays as the plug-in made it", id=sandbox_id[:12], error=error)
+        log.warning("cannot adjust the pod's network interface", id=sandbox_id[:12], error=error)
 
 
 def _mend_within(namespace: str) -> None:

@@ -117,11 +117,11 @@ class Relister:
             self.containers = await self._runtime.list_containers()
         except RuntimeFailure as failure:
             if not self.error:
-                log.warning("the runtime does not answer", error=failure.message)
+                log.warning("container runtime is not responding", error=failure.message)
             self.error = failure.message
             return
         if self.error:
-            log.info("the runtime answers again")
+            log.info("container runtime is responding again")
         self.error = ""
         self.healthy_at = self._host.clock.monotonic()
         self._metrics.relists.observe(self.healthy_at - begun_s)
@@ -151,9 +151,9 @@ class Relister:
             except RuntimeFailure as failure:
                 self._flowing = False
                 if failure.reason == UNSUPPORTED:
-                    log.info("the runtime tells no events; it is asked every second")
+                    log.info("container runtime does not support events, polling every second")
                     return
-                log.debug("runtime events broke off", error=failure.message)
+                log.debug("runtime event stream failed", error=failure.message)
             self._flowing = False
             self._notice.set()
             await asyncio.sleep(EVENTS_RETRY_S)

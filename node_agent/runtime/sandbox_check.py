@@ -116,7 +116,7 @@ class SandboxCheck:
                 raise failure
             self.problem = f"container runtime cannot start a sandbox: {failure.message}"
             self._failures += 1
-            log.error("no sandbox starts", error=failure.message)
+            log.error("container runtime cannot start a sandbox", error=failure.message)
         try:
             self._write()
         finally:
@@ -131,7 +131,11 @@ class SandboxCheck:
             return "", None
         fallback = self._settings.fallback_handler
         if fallback and _is_broken(failure) and await self._start(fallback, 1) is None:
-            log.warning("the default runtime starts no sandbox", using=fallback, error=failure.message)
+            log.warning(
+                "default runtime handler cannot start a sandbox, using the fallback",
+                using=fallback,
+                error=failure.message,
+            )
             return fallback, None
         return self.handler, failure
 

@@ -71,4 +71,4 @@ def left_running(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
 
 def _log_unheard(name: str, error: BaseException | None) -> None:
     if error is not None:
-        log.warning("a call failed after its caller had left", call=name, error=error)
+        log.warning("call failed after its caller was cancelled", call=name, error=error)

@@ -58,8 +58,8 @@ def read(config: Config) -> Settings:
         and not ("cpu" in reserved and reserved["cpu"].nano)
     ):
         raise ValueError(
-            "the CPU manager's policy static needs CPUs that are never exclusive: "
-            "set reservedSystemCPUs, or cpu in kubeReserved or systemReserved"
+            "the static CPU manager policy needs reserved CPUs: set reservedSystemCPUs, or cpu in kubeReserved or "
+            "systemReserved"
         )
     closest, most = _topology_options(config)
     return Settings(reserved, reserved_cpus, _reserved_memory(config), _cpu_options(config), closest, most)
@@ -69,7 +69,7 @@ def _cpu_options(config: Config) -> frozenset[str]:
     flag = "--cpu-manager-policy-options"
     given = _pairs(flag, config.cpu_manager_policy_options, CPU_OPTIONS)
     if given and config.cpu_manager_policy != "static":
-        raise ValueError(f"{flag} are for the policy static: set cpuManagerPolicy, too")
+        raise ValueError(f"{flag} require the static policy: set cpuManagerPolicy, too")
     found = frozenset(name for name, text in given.items() if _is_on(flag, name, text))
     if {BY_CACHE, DISTRIBUTE} <= found:
         raise ValueError(f"static policy options {BY_CACHE} and {DISTRIBUTE} can not be used at the same time")
@@ -80,10 +80,10 @@ def _topology_options(config: Config) -> tuple[bool, int]:
     flag = "--topology-manager-policy-options"
     given = _pairs(flag, config.topology_manager_policy_options, (CLOSEST, MOST_NODES))
     if given and config.topology_manager_policy == "none":
-        raise ValueError(f"{flag} are not for the policy none: set topologyManagerPolicy, too")
+        raise ValueError(f"{flag} require a policy other than none: set topologyManagerPolicy, too")
     most = given.get(MOST_NODES, str(MOST_NODES_DEFAULT))
     if not most.isdecimal() or int(most) < MOST_NODES_DEFAULT:
-        raise ValueError(f"{flag}: {MOST_NODES}={most}: {MOST_NODES_DEFAULT} or more is wanted")
+        raise ValueError(f"{flag}: {MOST_NODES}={most}: must be {MOST_NODES_DEFAULT} or more")
     return _is_on(flag, CLOSEST, given.get(CLOSEST, "false")), int(most)
 
 
@@ -93,15 +93,17 @@ def _reserved_memory(config: Config) -> dict[int, dict[str, int]]:
     for part in filter(None, map(str.strip, config.reserved_memory.split(";"))):
         node, colon, rest = part.partition(":")
         if not colon or not node.isdecimal():
-            raise ValueError(f"{flag} {part}: NUMA_NODE:memory=AMOUNT is wanted, such as 0:memory=1Gi")
+            raise ValueError(f"{flag} {part}: expected NUMA_NODE:memory=AMOUNT, such as 0:memory=1Gi")
         amounts = found.setdefault(int(node), {})
         for item in rest.split(","):
             name, _, text = item.strip().partition("=")
             if name in amounts or (name != "memory" and not huge_pages.page_bytes(name)):
-                raise ValueError(f"{flag} {part}: {name!r}: memory and hugepages-SIZE are wanted, once for each node")
+                raise ValueError(
+                    f"{flag} {part}: {name!r}: expected memory or hugepages-SIZE, each at most once per NUMA node"
+                )
             amounts[name] = _amount(flag, name, text).value
     if found and config.memory_manager_policy != "Static":
-        raise ValueError(f"{flag} is for the policy Static: set memoryManagerPolicy, too")
+        raise ValueError(f"{flag} requires the Static policy: set memoryManagerPolicy, too")
     return found
 
 
@@ -110,14 +112,14 @@ def _pairs(flag: str, items: Sequence[str], known: Sequence[str]) -> dict[str, s
     for item in items:
         name, _, value = item.partition("=")
         if name.strip() not in known:
-            raise ValueError(f"{flag}: {name.strip()} is not supported; there are: {', '.join(known)}")
+            raise ValueError(f"{flag}: {name.strip()} is not supported; use one of: {', '.join(known)}")
         found[name.strip()] = value.strip()
     return found
 
 
 def _is_on(flag: str, name: str, text: str) -> bool:
     if text not in (*booleans.TRUE, *booleans.FALSE):
-        raise ValueError(f"{flag}: {name}={text}: true or false is wanted")
+        raise ValueError(f"{flag}: {name}={text}: expected true or false")
     return text in booleans.TRUE
 
 
@@ -127,5 +129,5 @@ def _amount(flag: str, name: str, text: str) -> quantity.Quantity:
     except ValueError:
         amount = None
     if amount is None or amount.nano < 0:
-        raise ValueError(f"{flag}: {name}={text}: an amount is wanted, such as 500m or 1Gi")
+        raise ValueError(f"{flag}: {name}={text}: expected a quantity such as 500m or 1Gi")
     return amount

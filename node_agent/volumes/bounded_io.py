@@ -28,14 +28,14 @@ async def ask(path: str, limit_s: float, call: Callable[P, T], *args: P.args, **
     pending = _asked.get(question)
     if pending is None:
         if len(_asked) >= MAX_PATHS:
-            raise OSError(errno.EBUSY, "too many file systems do not answer", path)
+            raise OSError(errno.EBUSY, "too many file systems are not responding", path)
         pending = _asked[question] = _start(path, question, lambda: call(*args, **kwargs))
     try:
         async with asyncio.timeout(limit_s):
             result: T = await asyncio.shield(pending)
             return result
     except TimeoutError:
-        raise OSError(errno.ETIMEDOUT, "the file system does not answer", path) from None
+        raise OSError(errno.ETIMEDOUT, "the file system is not responding", path) from None
 
 
 def _start(path: str, question: tuple[object, ...], call: Callable[[], T]) -> asyncio.Future[T]:

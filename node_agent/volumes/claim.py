@@ -121,7 +121,7 @@ async def _local_files(setting: Setting, source: JsonObject, options: list[str])
         return setting.path
     if not await ask(path, ANSWER_S, os.path.isdir, path):
         is_there = await ask(path, ANSWER_S, os.path.exists, path)
-        raise setting.error(f'path "{path}" {"is no folder or block device" if is_there else "does not exist"}')
+        raise setting.error(f'path "{path}" {"is not a directory or block device" if is_there else "does not exist"}')
     await _share(setting, path, path)
     if not options:
         return path

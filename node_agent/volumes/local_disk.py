@@ -36,7 +36,7 @@ async def mount(setting: Setting, device: str, fs_type: str, options: Sequence[s
         return
     fs_type = fs_type or DEFAULT_TYPE
     if not re.fullmatch(r"[a-z][a-z0-9]*", fs_type):
-        raise setting.error(f"fsType {fs_type!r} is no file system's name, such as ext4 or xfs", final=True)
+        raise setting.error(f"fsType {fs_type!r} is not a file system name such as ext4 or xfs", final=True)
     try:
         async with _turns.setdefault(os.stat(device).st_rdev, asyncio.Lock()):
             if await ask(device, ANSWER_S, _is_idle, device):
@@ -51,11 +51,13 @@ async def grow(setting: Setting, device: str, fs_type: str, mounted_at: str) -> 
     """Grow the mounted filesystem to the device's size. Raises VolumeError on failure."""
     fs_type = fs_type or DEFAULT_TYPE
     if fs_type not in ("ext3", "ext4", "xfs"):
-        raise setting.error(f"local: a file system of type {fs_type} cannot be grown; ext3, ext4 and xfs can")
+        raise setting.error(
+            f"local: cannot expand a file system of type {fs_type}; only ext3, ext4 and xfs are supported"
+        )
     try:
         await run(["xfs_growfs", "-d", mounted_at] if fs_type == "xfs" else ["resize2fs", device])
     except CommandError as error:
-        raise setting.error(f"local: failed to grow the file system of {device}: {error}") from None
+        raise setting.error(f"local: failed to expand the file system of {device}: {error}") from None
 
 
 def _is_idle(device: str) -> bool:
@@ -82,6 +84,8 @@ async def _prepare(device: str, fs_type: str, *, read_only: bool) -> None:
             raise CommandError("an unformatted disk cannot be mounted read-only")
         await run([f"mkfs.{fs_type}", *_FORMAT_FLAGS.get(fs_type, ()), device])
     elif facts.get("TYPE") != fs_type:
-        raise CommandError(f"it holds {facts.get('TYPE') or 'partitions'}; name another fsType or device")
+        raise CommandError(
+            f"the device already contains {facts.get('TYPE') or 'partitions'}; use another fsType or device"
+        )
     elif not read_only:
         await run(["fsck", "-a", device], allowed=_USABLE)

@@ -117,7 +117,7 @@ class LocalFolder:
         """Raise OSError unless `path` is a `pvc-` entry directly under the root and is not a symlink."""
         folder, name = os.path.split(path)
         if folder != self.root or name in ("", ".", "..") or not name.startswith("pvc-") or os.path.islink(path):
-            raise PermissionError(f"{path!r} is no folder of a volume")
+            raise PermissionError(f"{path!r} is not a volume directory")
 
     def mark(self, path: str) -> None:
         """Record that a directory is about to be created. One that exists may hold data, and is never marked."""
@@ -358,7 +358,7 @@ class LocalPath:
             raise
         finally:
             self._queue.add_after(SWEEP, SWEEP_S)
-        log.info("volume made", claim=meta.key(claim), path=path)
+        log.info("volume provisioned", claim=meta.key(claim), path=path)
         self._tell(claim, "Normal", "ProvisioningSucceeded", f"Successfully provisioned volume {meta.name(volume)}")
 
     async def _make(self, claim: JsonObject, path: str) -> bool:
@@ -375,7 +375,7 @@ class LocalPath:
             await self._volume_cache.wait_synced()
             volume, folder = self._original(origin)
             if storage.volume_claim(volume) != key:
-                raise PermissionError(f"volume {origin} is not that of the claim {key}")
+                raise PermissionError(f"volume {origin} is not bound to the PVC {key}")
             await self._copier.copy(folder, path, key)
         elif self._contents is None:
             raise FileNotFoundError(f"snapshot {key} is not on this node")

@@ -57,7 +57,9 @@ def flags(options: Iterable[str] | None) -> int:
     unknown = [option for option in given if option not in _OPTIONS]
     if unknown:
         known = "ro, nosuid, nodev, noexec, nosymfollow, noatime, nodiratime, relatime and strictatime"
-        raise ValueError(f"mountOptions {', '.join(unknown)} are not supported for a folder, which takes {known}")
+        raise ValueError(
+            f"mountOptions {', '.join(unknown)} are not supported for a directory; the supported options are {known}"
+        )
     result = 0
     for option in given:
         decided, wanted = _OPTIONS[option]

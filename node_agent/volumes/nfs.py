@@ -38,7 +38,7 @@ def arguments(export: JsonObject, options: Iterable[str], target: str) -> list[s
     """Return the arguments for mount(8). Raises ValueError for an invalid server or the option `bg`."""
     server = str(export.get("server", "")).strip()
     if server.startswith("-"):
-        raise ValueError(f"nfs server {server!r} is no name or address")
+        raise ValueError(f"nfs server {server!r} is not a host name or address")
     if ":" in server and not server.startswith("["):
         server = f"[{server}]"
     given = [*mount_options.split(options), *(["ro"] if export.get("readOnly") else [])]
@@ -86,7 +86,7 @@ async def _run(words: list[str]) -> tuple[str, str]:
             _, output = await process.communicate()
         return f"exit status {process.returncode}", output.decode(errors="replace").strip()[:MAX_OUTPUT_CHARS]
     except TimeoutError:
-        return f"no answer in {MOUNT_S:.0f} s", ""
+        return f"timed out after {MOUNT_S:.0f} s", ""
     finally:
         process = await starting
         if process.returncode is None:

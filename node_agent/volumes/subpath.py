@@ -86,7 +86,7 @@ def read_inside(base: str, relative: str) -> bytes | None:
     try:
         found = os.fstat(descriptor)
         if not stat.S_ISREG(found.st_mode):
-            raise SubPathError("it is no file")
+            raise SubPathError("it is not a regular file")
         if found.st_size > MAX_READ_BYTES:
             raise SubPathError(f"it is larger than {MAX_READ_BYTES} bytes")
         with open(f"/proc/self/fd/{descriptor}", "rb") as file:

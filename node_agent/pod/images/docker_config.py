@@ -31,11 +31,11 @@ class DockerConfig:
             with open(self._path, "rb") as file:
                 config = json.loads(file.read(MAX_BYTES))
             if config.get("credsStore") or config.get("credHelpers"):
-                log.warning("Docker's credential helpers are not run; use a credential provider", file=self._path)
+                log.warning("Docker credential helpers are not supported; use a credential provider", file=self._path)
             listed = keyring.logins(config.get("auths") or {}, Credential(Auth(), holder=Holder.NODE))
             return [(place, credential) for place, credential in listed if credential.auth != Auth()]
         except FileNotFoundError:
             return []
         except (OSError, ValueError, AttributeError) as error:
-            log.warning("the node's logins cannot be used", file=self._path, error=error)
+            log.warning("cannot read the node's registry credentials", file=self._path, error=error)
             return []

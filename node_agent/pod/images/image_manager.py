@@ -28,8 +28,8 @@ STALLED_S = 60.0
 SHOW_FAILURE_S = 2.0
 """How long ErrImagePull is shown before it turns into ImagePullBackOff until the next attempt."""
 _PULLED_ANYWAY = (
-    "The node has this image, but imagePullPolicy Always (the default for the tag latest) asks its registry: "
-    "set imagePullPolicy: IfNotPresent to use the node's"
+    "The node has this image, but imagePullPolicy Always (the default for the latest tag) requires its registry: "
+    "set imagePullPolicy: IfNotPresent to use the node's copy"
 )
 _RUNTIME_REASONS = {
     "RegistryUnavailable": "the registry is unavailable",
@@ -249,7 +249,7 @@ class ImageManager:
                 continue
             image = await runtime.image_status(pulled) or await runtime.image_status(reference)
             if image is None:
-                raise RuntimeFailure(f"image {reference} was pulled but is not there")
+                raise RuntimeFailure(f"image {reference} was pulled, but the runtime does not list it")
             return image, credential
         raise last or RuntimeFailure(f"image {reference} was not pulled")
 

@@ -83,7 +83,7 @@ def entries(secret: JsonObject) -> list[tuple[str, Credential]]:
 
 
 def logins(auths: JsonObject, whose: Credential) -> list[tuple[str, Credential]]:
-    """Return the (registry key, credential) pairs of Docker's `auths` table. Raises ValueError for a malformed entry."""
+    """Return the (registry key, credential) pairs of Docker's `auths`. Raises ValueError for a malformed entry."""
     return [(place_of(server), replace(whose, auth=_auth(server, entry))) for server, entry in auths.items()]
 
 

@@ -59,7 +59,7 @@ async def ask(
         async with asyncio.timeout(TIMEOUT_S):
             return _answer(provider, await _run(provider, line.encode()))
     except TimeoutError:
-        raise ProviderError(f"it did not end within {TIMEOUT_S:g} s") from None
+        raise ProviderError(f"it timed out after {TIMEOUT_S:g} s") from None
     except (OSError, ValueError) as error:
         raise ProviderError(f"it cannot be run: {message_of(error)}") from None
 
@@ -83,7 +83,7 @@ async def _run(provider: Provider, request: bytes) -> bytes:
     if code != 0:
         said = complaints[-LOGGED_BYTES:].decode(errors="replace").strip()
         log.warning("a credential provider failed", provider=provider.name, code=code, said=said)
-        raise ProviderError(f"it ended with exit status {code}; the agent's log has what it said")
+        raise ProviderError(f"it exited with status {code}; see the kubelet's log for its stderr")
     return printed
 
 
@@ -137,7 +137,7 @@ def _answer(provider: Provider, printed: bytes) -> Answer:
     try:
         said = json.loads(printed)
         if (said.get("apiVersion"), said.get("kind")) != (provider.protocol, "CredentialProviderResponse"):
-            raise ProviderError(f"its answer is no CredentialProviderResponse of {provider.protocol}")
+            raise ProviderError(f"its output is not a CredentialProviderResponse of {provider.protocol}")
         if said.get("cacheKeyType") not in SCOPES:
             raise ProviderError(f"it did not return a valid cacheKeyType: {', '.join(SCOPES)}")
         logins = {

@@ -50,12 +50,14 @@ class Provider:
 
 def _name(text: str) -> None:
     if text in ("", ".", "..") or "/" in text or " " in text:
-        raise ValueError(f"{text!r}: the name of a file in the providers' folder is wanted, without '/' and spaces")
+        raise ValueError(
+            f"{text!r}: must be the name of a file in the providers' bin directory, without '/' or spaces"
+        )
 
 
 def _pattern(text: str) -> None:
     if not _PATTERN.fullmatch(text):
-        raise ValueError(f"{text!r}: HOST[:PORT][/PATH] is wanted, without a scheme, and with * in the host alone")
+        raise ValueError(f"{text!r}: expected HOST[:PORT][/PATH], without a scheme and with * only in the host")
 
 
 def _duration(text: str) -> None:
@@ -70,30 +72,30 @@ def _annotation(text: str) -> None:
 
 _TOKEN: Final = Record(
     (
-        Field("serviceAccountTokenAudience", Text(), "whom the token is for", needed=True),
-        Field("cacheType", Text(("ServiceAccount", "Token")), "what answers are remembered by", needed=True),
-        Field("requireServiceAccount", Boolean(), "it is not asked for pods without one", needed=True),
-        Field("requiredServiceAccountAnnotationKeys", Many(Text(check=_annotation)), "passed on, and needed"),
-        Field("optionalServiceAccountAnnotationKeys", Many(Text(check=_annotation)), "passed on"),
+        Field("serviceAccountTokenAudience", Text(), "the token's audience", needed=True),
+        Field("cacheType", Text(("ServiceAccount", "Token")), "what responses are cached by", needed=True),
+        Field("requireServiceAccount", Boolean(), "skip pods without a service account", needed=True),
+        Field("requiredServiceAccountAnnotationKeys", Many(Text(check=_annotation)), "required annotations"),
+        Field("optionalServiceAccountAnnotationKeys", Many(Text(check=_annotation)), "optional annotations"),
     )
 )
-_VARIABLE: Final = Record((Field("name", Text(), "of the variable", needed=True), Field("value", Text(), "its text")))
+_VARIABLE: Final = Record((Field("name", Text(), "its name", needed=True), Field("value", Text(), "its value")))
 _PROVIDER: Final = Record(
     (
-        Field("name", Text(check=_name), "of the program", needed=True),
-        Field("matchImages", Many(Text(check=_pattern)), "images that it is asked for", needed=True),
-        Field("defaultCacheDuration", Text(check=_duration), "how long answers hold", needed=True),
-        Field("apiVersion", Text(PROTOCOLS), "of request and response", needed=True),
-        Field("args", Many(Text()), "of the program"),
-        Field("env", Many(_VARIABLE), "beside the agent's own"),
-        Field("tokenAttributes", _TOKEN, "to give it the pod's identity"),
+        Field("name", Text(check=_name), "the executable's name", needed=True),
+        Field("matchImages", Many(Text(check=_pattern)), "the images that it is called for", needed=True),
+        Field("defaultCacheDuration", Text(check=_duration), "how long responses are cached", needed=True),
+        Field("apiVersion", Text(PROTOCOLS), "the request and response version", needed=True),
+        Field("args", Many(Text()), "the executable's arguments"),
+        Field("env", Many(_VARIABLE), "variables added to the kubelet's environment"),
+        Field("tokenAttributes", _TOKEN, "settings for passing the pod's service account token"),
     )
 )
 _CONFIG: Final = Record(
     (
-        Field("apiVersion", Text([f"kubelet.config.k8s.io/{item}" for item in VERSIONS]), "of the file", needed=True),
-        Field("kind", Text(("CredentialProviderConfig",)), "of the file", needed=True),
-        Field("providers", Many(_PROVIDER), "in the order in which they are asked"),
+        Field("apiVersion", Text([f"kubelet.config.k8s.io/{item}" for item in VERSIONS]), "the version", needed=True),
+        Field("kind", Text(("CredentialProviderConfig",)), "the file's kind", needed=True),
+        Field("providers", Many(_PROVIDER), "the providers, in the order in which they are called"),
     )
 )
 
@@ -123,7 +125,8 @@ def load(path: str, programs: str) -> tuple[list[Provider], str]:
             found.close()
     if not providers:
         raise Mistake(
-            f"{path}: at least one credential provider is wanted; of a folder, {', '.join(ENDINGS)} are read"
+            f"{path}: at least one credential provider is required; in a directory, only {', '.join(ENDINGS)} files "
+            "are read"
         )
     return providers, f"sha256:{digest.hexdigest()}"
 
@@ -158,7 +161,7 @@ def _faults(provider: Provider, before: Sequence[Provider]) -> Iterator[str]:
     if not os.path.isfile(program):
         yield f"plugin binary executable {program} did not exist on the node"
     elif not os.access(program, os.X_OK):
-        yield f"{program} cannot be run: chmod +x it"
+        yield f"{program} is not executable: chmod +x it"
     if token is None:
         return
     if not token.audience:
@@ -168,4 +171,4 @@ def _faults(provider: Provider, before: Sequence[Provider]) -> Iterator[str]:
     if token.required and not token.needs_account:
         yield "requireServiceAccount cannot be false when requiredServiceAccountAnnotationKeys is set"
     if len({*token.required, *token.optional}) < len(token.required) + len(token.optional):
-        yield "an annotation key is there twice, or is both required and optional"
+        yield "an annotation key is listed twice, or is both required and optional"

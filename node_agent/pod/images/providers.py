@@ -97,8 +97,10 @@ class Providers:
                     logins = (await self._answer(provider, image, asker)).logins.items()
                     listed += [(keyring.place_of(key), replace(asker.holder, auth=auth)) for key, auth in logins]
             except (ProviderError, ApiError) as error:
-                log.warning("a credential provider gave nothing", provider=provider.name, image=image, error=error)
-                message = f'Credential provider {provider.name} gave nothing for image "{image}": {error}'
+                log.warning(
+                    "credential provider returned no credentials", provider=provider.name, image=image, error=error
+                )
+                message = f'Credential provider {provider.name} failed for image "{image}": {error}'
                 self._recorder.event(pod, "Warning", "FailedCredentialProvider", message)
         return keyring.find(listed, reference)
 

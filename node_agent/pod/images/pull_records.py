@@ -69,7 +69,7 @@ class FileStore:
                     content = json.load(file)
                 found[content["of"]] = content
             except (OSError, ValueError, KeyError, TypeError) as error:
-                log.warning("a record cannot be read", kind=kind, file=entry, error=error)
+                log.warning("cannot read checkpoint file", kind=kind, file=entry, error=error)
                 found[unquote(entry)] = {}
         return found
 
@@ -98,15 +98,16 @@ class PullRecords:
         `allowlist` holds untagged image names or `PREFIX/*`. Raises ValueError for bad settings.
         """
         if allowlist and policy != ALLOWLISTED:
-            raise ValueError(f"--preloaded-images-verification-allowlist: is for the policy {ALLOWLISTED} alone")
+            raise ValueError(f"--preloaded-images-verification-allowlist: applies only to the policy {ALLOWLISTED}")
         for name in allowlist:
             if not _ALLOWED.fullmatch(name):
                 raise ValueError(
-                    f"--preloaded-images-verification-allowlist: {name!r}: a name without a tag, or NAME/*"
+                    f"--preloaded-images-verification-allowlist: {name!r}: expected an image name without a tag, or "
+                    "NAME/*"
                 )
         self._allowlist = allowlist
         if policy not in (NEVER, PRELOADED, ALLOWLISTED, ALWAYS):
-            raise ValueError(f"--image-pull-credentials-verification-policy: there is no {policy!r}")
+            raise ValueError(f"--image-pull-credentials-verification-policy: unknown policy {policy!r}")
         self._store = store
         self._policy = policy
         self._pulled = store.load(PULLED)
@@ -213,7 +214,7 @@ class PullRecords:
         try:
             self._store.keep(kind, name, content)
         except OSError as error:
-            log.warning("a record of an image cannot be written", of=name, error=error)
+            log.warning("cannot write image pull record", of=name, error=error)
 
 
 def _opened_by(credential: Credential | None) -> JsonObject:

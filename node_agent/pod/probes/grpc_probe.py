@@ -33,7 +33,7 @@ async def probe_grpc(network: Network, action: JsonObject, subject: Subject, tim
             return Result(Outcome.FAILURE, f"timeout: health rpc did not complete within {timeout_s:g}s")
         return Result(Outcome.FAILURE, f"error: health rpc probe failed: {error}")
     except DecodeError as error:
-        return Result(Outcome.FAILURE, f"error: health rpc answer cannot be read: {error}")
+        return Result(Outcome.FAILURE, f"error: cannot decode the health rpc response: {error}")
     finally:
         await channel.close()
     if answer.status == pb.HealthCheckResponse.SERVING:

@@ -126,7 +126,7 @@ class Resizer:
         self.pending, self.progress = None, Note("", "", generation)
         message = f"Pod resize started: {allocation.summary(pod, generation)}"
         self._context.recorder.event(pod, "Normal", "ResizeStarted", message)
-        log.info("resize begins", pod=meta.key(pod), generation=generation)
+        log.info("pod resize started", pod=meta.key(pod), generation=generation)
         return True
 
     def _put_off(self, pod: JsonObject, note: Note) -> None:
@@ -136,7 +136,7 @@ class Resizer:
             event = "ResizeInfeasible" if note.reason == INFEASIBLE else "ResizeDeferred"
             text = allocation.summary(pod, note.generation, note.message)
             self._context.recorder.event(pod, "Warning", event, f"Pod resize {note.reason}: {text}")
-            log.info("resize waits", pod=meta.key(pod), reason=note.reason, why=note.message)
+            log.info("pod resize is pending", pod=meta.key(pod), reason=note.reason, why=note.message)
         self.pending = note
 
     # Actuation
@@ -207,7 +207,7 @@ class Resizer:
             generation, self.progress = self.progress.generation, None
             message = f"Pod resize completed: {allocation.summary(granted, generation)}"
             self._context.recorder.event(pod, "Normal", "ResizeCompleted", message)
-            log.info("resize is done", pod=meta.key(pod), generation=generation)
+            log.info("pod resize completed", pod=meta.key(pod), generation=generation)
         return None
 
     def _due(
@@ -267,7 +267,7 @@ class Resizer:
         if self.progress is None or self.progress.reason != ERROR:
             text = allocation.summary(self.allocated_pod(pod), generation, message)
             self._context.recorder.event(pod, "Warning", "ResizeError", f"Pod resize error: {text}")
-        log.warning("resize failed, is tried again", pod=meta.key(pod), error=message)
+        log.warning("pod resize failed, will retry", pod=meta.key(pod), error=message)
         self.progress = note
 
     # Reporting

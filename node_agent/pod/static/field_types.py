@@ -21,10 +21,10 @@ _WANTED: Final[dict[Form, tuple[tuple[type, ...], str]]] = {
     Form.INT64: ((int,), "a whole number"),
     Form.INT_OR_STRING: ((int, str), "a whole number or a name"),
     Form.QUANTITY: ((int, float, str), "a quantity such as 100m or 1Gi"),
-    Form.MESSAGE: ((dict,), "a table of fields"),
-    Form.RAW: ((dict,), "a table of fields"),
+    Form.MESSAGE: ((dict,), "a mapping of fields"),
+    Form.RAW: ((dict,), "a mapping of fields"),
 }
-_TEXT: Final = ((str,), "text, perhaps in quotes,")
+_TEXT: Final = ((str,), "a string (try quoting it)")
 _SURROGATE: Final = re.compile("[\ud800-\udfff]")
 _BITS: Final = {Form.INT32: 31, Form.INT_OR_STRING: 31, Form.INT64: 63}
 
@@ -39,7 +39,7 @@ def typed(found: Findings, message: str, given: JsonObject, path: Path = ()) -> 
     for key, value in given.items():
         field, here = fields.get(key), (*path, str(key))
         if field is None:
-            found.note(here, f"there is no such field, so it has no effect{suggestion(str(key), list(fields))}")
+            found.note(here, f"unknown field, ignored{suggestion(str(key), list(fields))}")
         elif value is not None:
             checked = _of_field(found, field, value, here)
             if checked is not None and (checked or not (field.absent_when_empty or field.repeated)):
@@ -55,7 +55,7 @@ def _of_field(found: Findings, field: ProtoField, value: Any, path: Path) -> Any
     if field.is_map and isinstance(value, dict):
         items = ((str(key), "" if item is None else item) for key, item in value.items())
         return {key: _one(found, field, item, (*path, key)) for key, item in items}
-    found.mistake(path, f"{'a list' if field.repeated else 'a table of names and values'} is wanted")
+    found.mistake(path, f"expected {'a list' if field.repeated else 'a mapping of names to values'}")
     return None
 
 
@@ -63,16 +63,16 @@ def _one(found: Findings, field: ProtoField, value: Any, path: Path) -> Any:
     types, wanted = _WANTED.get(field.form, _TEXT)
     if type(value) not in types:
         shown = "" if isinstance(value, dict | list) else f", not {value!r}"
-        found.mistake(path, f"{wanted} is wanted{shown}")
+        found.mistake(path, f"expected {wanted}{shown}")
     elif field.form is Form.MESSAGE:
         return typed(found, field.message, value, path)
     elif field.form is Form.QUANTITY:
         try:
             return quantity.canonical(value)
         except ValueError:
-            found.mistake(path, f"{wanted} is wanted, not {value!r}")
+            found.mistake(path, f"expected {wanted}, not {value!r}")
     elif isinstance(value, str) and _SURROGATE.search(value):
-        found.mistake(path, "has half of a surrogate pair, which is no text")
+        found.mistake(path, "contains an unpaired surrogate, which is not valid Unicode")
     elif isinstance(value, int) and value.bit_length() > _BITS.get(field.form, 1):
         found.mistake(path, f"{value} is too large")
     else:

@@ -61,7 +61,7 @@ def _items(found: Findings, data: Any) -> Iterator[tuple[Path, JsonObject]]:
             yield path, fields
         else:
             other = f", not a {said[1]} of {said[0]}" if all(said) else ""
-            found.mistake(path, f"a Pod is wanted, with apiVersion: v1 and kind: Pod{other}")
+            found.mistake(path, f"expected a Pod, with apiVersion: v1 and kind: Pod{other}")
 
 
 def _as_written(found: Findings, path: Path, item: JsonObject) -> JsonObject:
@@ -99,7 +99,7 @@ def _faults(pod: JsonObject) -> Iterator[str]:
     yield from (f"metadata.name: {text}" for text in names.check_subdomain(meta.name(pod)))
     yield from (f"metadata.namespace: {text}" for text in names.check_label(meta.namespace(pod)))
     if not _UID.fullmatch(meta.uid(pod)):
-        yield "metadata.uid: up to 64 letters, digits, dots and dashes are wanted; without one it is made up"
+        yield "metadata.uid: must be at most 64 letters, digits, dots and dashes; omit it to have one generated"
     yield from map(str, validate_labels(meta.labels(pod), "metadata.labels"))
     yield from map(str, validate_annotations(meta.annotations(pod), "metadata.annotations"))
     yield from map(str, (*POD.validate(pod), *POD.validate_create(pod)))

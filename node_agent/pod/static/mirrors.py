@@ -98,9 +98,9 @@ class Mirrors:
         except ApiError as error:
             if mirror is not None and error.code == 404:
                 return True
-            log.warning("a mirror pod is not as it should be", pod=key, code=error.code, error=error.message)
+            log.warning("cannot sync mirror pod", pod=key, code=error.code, error=error.message)
             if mirror is None and node is not None and reporter is not None and self._pause_s >= TOLD_AFTER_S:
-                message = f"Static pod {key} runs, but the API does not show it: {error.message}"
+                message = f"Static pod {key} is running, but its mirror pod cannot be created: {error.message}"
                 self._context.recorder.event(node, "Warning", "FailedCreateMirrorPod", message)
             return False
         return True

@@ -76,12 +76,12 @@ def _renewed(before: Manifest, data: bytes, source: str, node: str) -> Manifest:
     except Mistake as mistake:
         return _kept(before, str(mistake))
     except Exception as error:  # One bad manifest must not stop the others' pods.
-        log.exception("a manifest cannot be judged", origin=before.origin)
+        log.exception("unexpected error while validating manifest", origin=before.origin)
         return _kept(before, f"{before.origin}: {error!r}")
 
 
 def _kept(before: Manifest, complaint: str) -> Manifest:
-    ending = "; what it held before goes on running" if before.pods else ""
+    ending = "; the pods from its previous version keep running" if before.pods else ""
     return replace(before, complaints=[complaint + ending])
 
 
@@ -151,10 +151,12 @@ class Files:
     def _load(self, before: Manifest) -> Manifest:
         path = before.origin
         if path != self._path and _LEFTOVER.fullmatch(os.path.basename(path)):
-            log.info("a copy among the manifests is passed over", file=path)
+            log.info("ignoring backup file in the manifest directory", file=path)
             return Manifest(path)
         if not os.path.isfile(path):
-            return Manifest(path, (), [f"{path}: is no file, nor a link to one; folders are not searched"])
+            return Manifest(
+                path, (), [f"{path}: is not a regular file or a link to one; subdirectories are not searched"]
+            )
         try:
             with open(path, "rb") as file:
                 data = file.read(MAX_BODY_BYTES + 1)
@@ -172,7 +174,7 @@ class Url:
         for text in config.manifest_url_header:
             name, colon, value = text.partition(":")
             if not colon or not name.strip() or not text.isprintable():
-                raise ValueError("--manifest-url-header: NAME:VALUE is wanted")
+                raise ValueError("--manifest-url-header: expected NAME:VALUE")
             headers[name.strip()] = value.strip()
         try:
             self._tls = verifying_context() if parse_url(config.manifest_url).is_tls else None
@@ -180,7 +182,9 @@ class Url:
             raise ValueError(f"--manifest-url: {error}") from None
         parts = urlsplit(config.manifest_url)
         if parts.username:
-            raise ValueError("--manifest-url: give the login by --manifest-url-header=Authorization:VALUE")
+            raise ValueError(
+                "--manifest-url: must not contain credentials; use --manifest-url-header=Authorization:VALUE"
+            )
         self._origin = parts._replace(query="").geturl()
         """The URL shown in events. It omits the query, which may contain a signature."""
         self._request = Request("GET", config.manifest_url, headers)
@@ -206,5 +210,5 @@ class Url:
             self._request, timeout_s=HTTP_TIMEOUT_S, tls=self._tls, max_body_bytes=MAX_BODY_BYTES + 1
         )
         if answer.status != 200:
-            raise HttpError(f"it answers {answer.status}")
+            raise HttpError(f"unexpected HTTP status {answer.status}")
         return answer.body

@@ -61,7 +61,7 @@ class StaticPods:
         try:
             await self._run(sources)
         except Exception:  # Keep the node's other pods running.
-            log.exception("static pods are not looked after any more")
+            log.exception("static pod manager failed; static pods are no longer managed")
 
     async def _run(self, sources: Sequence[Source]) -> None:
         self._manifests = [None] * len(sources)
@@ -86,7 +86,7 @@ class StaticPods:
             try:
                 return [sandbox for sandbox in await self._context.runtime.list_sandboxes() if sandbox.is_static]
             except RuntimeFailure as failure:
-                log.warning("static pods wait for the runtime", error=failure.message)
+                log.warning("static pods are waiting for the container runtime", error=failure.message)
                 await asyncio.sleep(RETRY_S)
 
     async def _follow(self, at: int, source: Source) -> None:
@@ -97,7 +97,7 @@ class StaticPods:
             complaints = [text.encode(errors="replace").decode()[:COMPLAINT_CHARS] for text in complaints]
             for complaint in complaints:
                 if complaint not in self._told:
-                    log.warning("a static pod's manifest is at fault", fault=complaint)
+                    log.warning("invalid static pod manifest", fault=complaint)
                     node = self._registration.reference()
                     self._context.recorder.event(node, "Warning", "FailedValidation", complaint)
             self._told = complaints
@@ -108,7 +108,7 @@ class StaticPods:
             if worker.uid not in self._manager.workers:
                 del self._begun[key]
             elif self._wanted.get(key) != pod and not meta.is_deleting(worker.pod):
-                log.info("static pod is ended", pod=key, uid=worker.uid)
+                log.info("terminating static pod", pod=key, uid=worker.uid)
                 worker.update(_with(worker.reporter.pod, deletionTimestamp=rfc3339(self._context.host.clock.now())))
         self._end_former()
         for key, pod in self._wanted.items():
@@ -146,7 +146,7 @@ class StaticPods:
             first = rfc3339(min(sandbox.created_at or now_s for sandbox in own))  # containerd may report no time.
             status = {**status, "startTime": first, **told, "qosClass": status["qosClass"]}
         annotations = {**meta.annotations(pod), SEEN: rfc3339(now_s)}
-        log.info("static pod begins", pod=key, uid=uid)
+        log.info("starting static pod", pod=key, uid=uid)
         self._begun[key] = pod, self._manager.begin({**_with(pod, annotations=annotations), "status": status})
 
     def _knows_all(self) -> bool:
@@ -170,7 +170,9 @@ def _chosen(manifests: Sequence[Manifest]) -> tuple[dict[str, JsonObject], list[
         for pod in manifest.pods:
             marks = f"name {meta.key(pod)}", f"uid {meta.uid(pod)}"
             if taken := next((mark for mark in marks if mark in origins), ""):
-                complaints.append(f"{manifest.origin}: duplicate pod {taken}, ignoring; {origins[taken]} has it")
+                complaints.append(
+                    f"{manifest.origin}: duplicate pod {taken}, ignoring; already defined in {origins[taken]}"
+                )
             else:
                 pods[meta.key(pod)] = pod
                 origins |= dict.fromkeys(marks, manifest.origin)

@@ -128,9 +128,7 @@ class Reporter:
                 if error.code == 404 or (error.code in (409, 422) and await self._replaced()):
                     self.stop_reporting()
                     return
-                log.warning(
-                    "pod status was not written", pod=meta.key(self.pod), code=error.code, error=error.message
-                )
+                log.warning("cannot update pod status", pod=meta.key(self.pod), code=error.code, error=error.message)
                 await asyncio.sleep(pause_s * (0.5 + self._host.rng.random()))
                 pause_s = min(RETRY_MAX_S, pause_s * 2)
                 continue
@@ -165,7 +163,7 @@ class Reporter:
             except ApiError as error:
                 if error.code in (404, 409):
                     return
-                log.warning("pod was not deleted", pod=meta.key(self.pod), code=error.code, error=error.message)
+                log.warning("cannot delete pod", pod=meta.key(self.pod), code=error.code, error=error.message)
                 await asyncio.sleep(pause_s * (0.5 + self._host.rng.random()))
                 pause_s = min(RETRY_MAX_S, pause_s * 2)
             else:

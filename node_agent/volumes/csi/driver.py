@@ -71,7 +71,7 @@ class Driver:
             raise CsiError(error.as_in_go(), code) from None
         except DecodeError as error:
             code = Code.INTERNAL
-            raise CsiError(f"the answer of {self.name} to {method} cannot be read: {error}") from None
+            raise CsiError(f"cannot decode the response of {self.name} to {method}: {error}") from None
         finally:
             spent_s = self._clock.monotonic() - begun_s
             self._metrics.csi_calls.observe(spent_s, self.name, code.go_name, method, "false")

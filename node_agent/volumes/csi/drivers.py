@@ -95,7 +95,7 @@ class Drivers:
             await self._info.put(name, None)
             self._untold.pop(name, None)
         except CsiError as error:
-            log.warning("the cluster was not told that a driver is gone", driver=name, error=error)
+            log.warning("cannot remove a CSI driver from the Node and CSINode", driver=name, error=error)
             self._untold[name] = self._links.host.clock.monotonic()
             self._look.set()
 
@@ -140,7 +140,7 @@ class Drivers:
             if name in self._registered:
                 await self.tell_of(self.get(name))
         except CsiError as error:
-            log.warning("what the cluster knows of a driver was not renewed", driver=name, error=error)
+            log.warning("cannot update a CSI driver's node info", driver=name, error=error)
             self._untold[name] = self._links.host.clock.monotonic()
         if name not in self._registered:
             await self._withdraw(name)

@@ -116,7 +116,7 @@ class Keeper:
             try:
                 await self._unstage(self.staged)
             except VolumeError as error:
-                log.warning("a volume stays staged, and is tried again", error=error.told())
+                log.warning("cannot unstage volume, will retry", error=error.told())
                 return False
         return worked
 
@@ -272,6 +272,6 @@ def _step(name: str, place: Place, reason: str = "") -> Iterator[None]:
         yield
     except Exception as error:
         if not isinstance(error, CsiError | OSError):
-            log.exception("a step with a volume failed", volume=place.name, step=name)
+            log.exception("unexpected error in volume operation", volume=place.name, step=name)
         reason = reason or ("FailedMapVolume" if place.is_block else "FailedMount")
         raise VolumeError(place.name, message_of(error), step=STEPS[name][place.is_block], reason=reason) from None

@@ -165,6 +165,6 @@ def _read(root: str, path: str, pod_uid: str, *, is_block: bool = False) -> Plac
         words = [str(note[key]) for key in ("driverName", "volumeHandle", "specVolID")]
         is_inline = note.get("volumeLifecycleMode") == "Ephemeral"
     except (OSError, ValueError, KeyError, TypeError) as error:
-        log.warning("a volume's note cannot be read", path=path, error=error)
+        log.warning("cannot read CSI volume checkpoint", path=path, error=error)
         return None
     return Place(root, words[0], words[1], words[2], pod_uid, is_block, is_inline)

@@ -89,7 +89,7 @@ class Contents:
         if made_ns is None:
             if snapshots.source(content, "snapshotHandle") or "creationTime" in status:
                 # Taking it again would capture a different point in time.
-                message = f"The snapshot's data are not on node {self._node}: there is no folder {path}"
+                message = f"The snapshot's data is not on node {self._node}: the directory {path} does not exist"
                 await self._fail(content, "SnapshotContentCheckandUpdateFailed", message)
                 return
             volume, source = self._original(snapshots.source(content, "volumeHandle"))

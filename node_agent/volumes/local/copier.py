@@ -41,13 +41,13 @@ class Copier:
         """Clean up after a kubelet that died during a copy."""
         async with self._turn:
             if self.made_ns(self._work) is not None:
-                log.warning("a copy was interrupted, it is begun anew")
+                log.warning("cleaning up an interrupted volume copy, which will start again")
                 self._freezer.thaw_all()
                 await self._aside(self._clear)
 
     def snapshot_path(self, name: str) -> str:
         if not _SNAPSHOT.fullmatch(name):
-            raise PermissionError(f"{name!r} is no folder of a snapshot")
+            raise PermissionError(f"{name!r} is not a snapshot directory")
         return f"{self._root}/snapshots/{name}"
 
     def made_ns(self, path: str) -> int | None:

@@ -49,7 +49,7 @@ class TreeCopy:
         self._is_stopped = True
 
     def read_ahead(self) -> None:
-        """Copy the files into a scratch pool while their writers still run, so that `build` has little left to copy."""
+        """Copy the files into a scratch pool while their writers still run, to leave little for `build`."""
         os.makedirs(self._pool, mode=0o700)
         self._good_before_ns = os.stat(self._pool).st_ctime_ns - SETTLED_NS
         # A write through mmap changes a file's times only if the page was clean.
@@ -73,7 +73,7 @@ class TreeCopy:
     def _entries(self, folder: int, depth: int) -> Iterator[tuple[str, int, os.stat_result]]:
         """Yield each entry's name, descriptor and stat result, skipping those that vanish."""
         if depth > MAX_DEPTH:
-            raise OSError(errno.ELOOP, f"folders are nested more than {MAX_DEPTH} deep")
+            raise OSError(errno.ELOOP, f"directories are nested more than {MAX_DEPTH} deep")
         for entry in entries(folder):
             self._check_stop()
             yield entry

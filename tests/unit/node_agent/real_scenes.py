@@ -283,7 +283,7 @@ async def hanging_volume(world: RealWorld) -> None:
     world.api.put("pods", make_pod(containers=[SLEEPER]))
     await world.until(lambda: world.condition("default/web", "Ready") == "True", limit_s=8)
     await world.until(lambda: world.events("FailedMount"), limit_s=30)
-    assert "the file system does not answer: '/run/away/data'" in world.events("FailedMount")[0]
+    assert "the file system is not responding: '/run/away/data'" in world.events("FailedMount")[0]
     await world.delete("stuck", grace_s=0)
     await world.until(lambda: world.pod("default/stuck") is None, limit_s=10)
     os.close(device)

@@ -127,7 +127,7 @@ async def test_starting_node_waits_a_bounded_time_for_pinned_images(world: World
     await asyncio.sleep(3)
     ready = conditions.get(world.api.one("nodes", NODE) or {}, "Ready")
     assert ready is not None and ready["status"] == "False"
-    assert ready["message"].endswith("images are still loaded: example/own:1")
+    assert ready["message"].endswith("still loading images: example/own:1")
     if loaded:
         await world.runtime.pull_image("docker.io/example/own:1", None, None)
     begun_s = loop.time()

@@ -114,7 +114,7 @@ def test_only_job_and_init_containers_exit(restart: str, container: str, expecte
 async def test_invalid_annotation_is_reported_in_pod_status(api: NodeApi) -> None:
     api.put("pods", make_pod("web", nodeName="hollow-1", annotations={"fake.argosy.dev/exit-after-s": "soon"}))
     await until(lambda: meta.status(api.one("pods", "default/web") or {}).get("containerStatuses"))
-    await until(lambda: "'soon' is no number" in str(api.one("pods", "default/web")))
+    await until(lambda: "'soon' is not a number" in str(api.one("pods", "default/web")))
 
 
 @scene(play)

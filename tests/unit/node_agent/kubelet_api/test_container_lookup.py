@@ -24,7 +24,7 @@ async def test_lookup_waits_for_a_new_kubelet_to_learn_its_pods(
     path.known.clear()
     with monkeypatch.context() as patched:
         patched.setattr(container_lookup, "PATIENCE_S", 0.01)
-        with pytest.raises(ApiError, match="does not know its pods yet"):
+        with pytest.raises(ApiError, match="has not yet received its pods"):
             await anext(aiter(nodes.open_log(path.dialer, path.pod, path.node, {})))
     asyncio.get_running_loop().call_later(0.05, path.known.set)
     chunks = [chunk async for chunk in nodes.open_log(path.dialer, path.pod, path.node, {})]

@@ -110,5 +110,5 @@ def test_a_static_pod_that_comes_back_keeps_its_logs(tmp_path: Path) -> None:
 
 def test_a_resolver_file_that_is_missing_is_named_and_not_taken_for_an_empty_one(tmp_path: Path) -> None:
     """As the kubelet, which makes no sandbox then."""
-    with pytest.raises(ConfigError, match=r"resolv\.conf: No such file or directory; give the node that file"):
+    with pytest.raises(ConfigError, match=r"resolv\.conf: No such file or directory; create that file on the node"):
         NodeFiles(str(tmp_path), str(tmp_path), "cluster.local", str(tmp_path / "resolv.conf")).node_dns()

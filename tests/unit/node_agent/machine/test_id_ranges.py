@@ -33,7 +33,7 @@ def test_each_pod_has_its_own_range_for_life(tmp_path: Path) -> None:
     assert [of(tmp_path, uid) for uid in "abcd"] == found
     mappings = [{"hostId": found[0].host_id, "containerId": 0, "length": UNIT}]
     assert json.loads((tmp_path / "pods/a/userns").read_text()) == {"uidMappings": mappings, "gidMappings": mappings}
-    with pytest.raises(ConfigError, match=r"could not find an empty slot .* 4 ranges are taken"):
+    with pytest.raises(ConfigError, match=r"could not find an empty slot .* 4 ID ranges of the node are in use"):
         of(tmp_path, "e")
     NodeFiles(str(tmp_path), str(tmp_path / "logs"), "", "").remove("b")
     assert of(tmp_path, "e") == found[1]
@@ -51,17 +51,17 @@ def test_larger_ranges_do_not_overlap_existing_ones(tmp_path: Path) -> None:
 
 def test_by_default_all_ids_but_the_nodes_own_and_the_last_are_given(tmp_path: Path) -> None:
     assert {of(tmp_path, uid, 1 << 30).host_id for uid in "ab"} == {1 << 30, 2 << 30}
-    with pytest.raises(ConfigError, match="2 ranges"):
+    with pytest.raises(ConfigError, match="2 ID ranges"):
         of(tmp_path, "c", 1 << 30)
 
 
 @pytest.mark.parametrize(
     ("users", "groups", "said"),
     [
-        ("kubelet:0:65536", "", "multiples of 65536, not 0"),
+        ("kubelet:0:65536", "", "nonzero multiples of 65536"),
         ("kubelet:100000:65536", "", "multiples of 65536"),
-        ("kubelet:65536:65536", "kubelet:131072:65536", "both the same"),
-        ("kubelet:65536", "", "kubelet:FIRST:COUNT is wanted"),
+        ("kubelet:65536:65536", "kubelet:131072:65536", "must be identical"),
+        ("kubelet:65536", "", "of the form kubelet:FIRST:COUNT"),
     ],
 )
 def test_invalid_subordinate_ids_are_rejected(tmp_path: Path, users: str, groups: str, said: str) -> None:
@@ -79,5 +79,5 @@ def test_no_range_is_given_while_a_record_cannot_be_read(tmp_path: Path) -> None
 
 @pytest.mark.parametrize("count", ["0", "1000", "-65536", str(1 << 32)])
 def test_ids_per_pod_must_be_a_multiple_of_65536(count: str) -> None:
-    with pytest.raises(ValueError, match="a multiple of 65536"):
+    with pytest.raises(ValueError, match="a positive multiple of 65536"):
         read_some(Config, [f"--user-namespaces-ids-per-pod={count}"])

@@ -43,4 +43,4 @@ async def test_spot_notice_cordons_the_node_and_evicts_within_pdbs(world: World)
     protected.clear()
     await world.settle(5)
     assert world.names("pods") == ["logs"]
-    assert events == [("SpotInterruption", "The node is drained: the instance is preempted")]
+    assert events == [("SpotInterruption", "Draining the node: the instance is preempted")]

@@ -23,9 +23,9 @@ def test_thresholds_from_flags() -> None:
     assert found[-1] == Threshold(MEMORY, amount=GIB, grace_s=90)
     assert pressure.thresholds(("nodefs.available<0%", "memory.available<0")) == ()
     for hard, soft, grace, said in (
-        (("memory<1",), (), (), "--eviction-hard memory<1: SIGNAL<VALUE"),
+        (("memory<1",), (), (), "--eviction-hard memory<1: expected SIGNAL<VALUE"),
         (("memory.available=1",), (), (), "SIGNAL<VALUE"),
-        (("nodefs.available<100%",), (), (), "under 100%"),
+        (("nodefs.available<100%",), (), (), "below 100%"),
         ((), ("memory.available<1Gi",), (), "grace period must be specified for the soft eviction threshold memory"),
         ((), (), ("x=1s",), "--eviction-soft-grace-period x=1s"),
         (("memory.available<much",), (), (), "quantities must match"),

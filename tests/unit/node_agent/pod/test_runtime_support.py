@@ -59,7 +59,7 @@ async def test_a_runtime_without_user_namespaces_runs_no_such_pod(world: World) 
     world.api.put("pods", make_pod(hostUsers=False))
     await world.until(lambda: world.events("FailedCreatePodSandBox"))
     assert (
-        "runtime does not support user namespaces: the node needs containerd 2"
+        "runtime does not support user namespaces: the node needs at least containerd 2"
         in world.events("FailedCreatePodSandBox")[0]
     )
     world.runtime.handlers = (rt.Handler(""), rt.Handler("runc", user_namespaces=True))

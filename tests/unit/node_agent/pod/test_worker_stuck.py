@@ -43,7 +43,7 @@ async def test_a_volume_that_cannot_be_removed_holds_up_no_pod(world: World) -> 
     await world.delete("web")
     await world.until(lambda: world.pod("default/web") is None, limit_s=5)
     assert world.events("FailedUnMount") == [
-        "UnmountVolume.TearDown failed, is tried again : [Errno 1] Operation not permitted: 'f'"
+        "UnmountVolume.TearDown failed, will retry : [Errno 1] Operation not permitted: 'f'"
     ]
 
 
@@ -100,7 +100,7 @@ async def test_a_pod_stays_while_one_of_its_processes_lives(world: World) -> Non
     await world.delete("web")
     await asyncio.sleep(200)
     assert world.status("default/web")["phase"] == "Running"
-    assert "survive SIGKILL, such as pid 77" in world.events("FailedKillPod")[0]
+    assert "survived SIGKILL, such as PID 77" in world.events("FailedKillPod")[0]
     alive.clear()
     await world.until(lambda: world.pod("default/web") is None, limit_s=20)
 

@@ -52,7 +52,7 @@ def test_allocatable_is_less_reservations_and_the_nodes_share_of_huge_pages() ->
     assert allocatable(kube_reserved=("cpu=500m", "memory=1Gi"), system_reserved=("memory=1Gi",)) == ("7500m", "10Gi")
     assert allocatable(reserved_cpus="0-1", kube_reserved=("cpu=500m",)) == ("6", "12Gi")
     assert allocatable(node_cpus=4, node_memory_bytes=4 * GIB, reserved_cpus="0-4") == ("3", "3Gi")
-    with pytest.raises(ValueError, match="2 of cpu are reserved, and the node has 2: pods get nothing"):
+    with pytest.raises(ValueError, match="reserving 2 of cpu leaves nothing for pods: the node has 2"):
         allocatable(node_cpus=2, kube_reserved=("cpu=2",))
 
 

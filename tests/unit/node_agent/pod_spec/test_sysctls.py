@@ -52,6 +52,10 @@ def test_an_administrator_allows_further_sysctls() -> None:
     assert refused(with_sysctl("kernel.msgmax", hostIPC=True)) == (
         'forbidden sysctl: "kernel.msgmax" not allowed with host ipc enabled'
     )
-    for pattern, why in (("vm.swappiness", "belongs to no namespace"), ("*", "no name"), ("net.*.x", "no name")):
+    for pattern, why in (
+        ("vm.swappiness", "is not namespaced"),
+        ("*", "not a sysctl name"),
+        ("net.*.x", "not a sysctl name"),
+    ):
         with pytest.raises(ValueError, match=why):
             allowlist([pattern])

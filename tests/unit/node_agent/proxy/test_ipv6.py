@@ -164,5 +164,5 @@ def test_node_ports_can_be_kept_to_the_nodes_primary_addresses(lan: Lan, mode: t
     assert lan.ask(lan.client, NODE_IP, 30080)[0] in PODS
     with pytest.raises(ConnectionRefusedError):
         lan.ask(lan.client, BRIDGE_IP, 30080)
-    with pytest.raises(ValueError, match="ranges, or `primary` alone"):
+    with pytest.raises(ValueError, match="expected CIDRs, or `primary` by itself"):
         process_flags.read(["proxy:--nodeport-addresses=primary,fd00::/8"])

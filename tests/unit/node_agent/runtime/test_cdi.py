@@ -69,7 +69,7 @@ def test_device_defined_twice_in_one_directory_is_rejected(tmp_path: Path) -> No
         ({"mounts": [{"hostPath": "tmpfs", "containerPath": "/t", "type": "tmpfs"}]}, "a mount of type tmpfs"),
         ({"mounts": [{"hostPath": "/", "containerPath": "/t", "options": ["noexec"]}]}, "the mount option noexec"),
         ({"mounts": [{"hostPath": "/no/such", "containerPath": "/t"}]}, "No such file"),
-        ({"deviceNodes": [{"path": "/dev/null", "major": 195}]}, "another major than /dev/null"),
+        ({"deviceNodes": [{"path": "/dev/null", "major": 195}]}, "major differs from that of /dev/null"),
         ({"env": ["GPU"]}, 'invalid environment variable "GPU"'),
         ({"mounts": [{}]}, "malformed"),
     ],

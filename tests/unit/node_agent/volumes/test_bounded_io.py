@@ -23,7 +23,7 @@ async def test_repeated_call_shares_the_hung_one() -> None:
         return "there"
 
     for _ in range(3):
-        with pytest.raises(OSError, match="does not answer") as caught:
+        with pytest.raises(OSError, match="is not responding") as caught:
             await bounded_io.ask("/mnt/away", 0.01, look, "/mnt/away")
         assert caught.value.errno == errno.ETIMEDOUT
     assert await bounded_io.ask("/mnt/other", 10.0, str, 1) == "1"

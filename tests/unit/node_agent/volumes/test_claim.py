@@ -124,7 +124,7 @@ def test_claims_that_cannot_be_used_say_why(tmp_path: Path) -> None:
     bound(node, {"hostPath": {"path": str(tmp_path)}}, volumeMode="Block")
     assert complaint(node, containers=[MAPS]) == "volumeMode Block is not supported for volume source hostPath"
     bound(node, {"local": {"path": str(tmp_path)}}, mountOptions=["ro", "discard"])
-    assert complaint(node).startswith("mountOptions discard are not supported for a folder")
+    assert complaint(node).startswith("mountOptions discard are not supported for a directory")
     bound(node, {"hostPath": {"path": str(tmp_path)}}, mountOptions=["ro"])
     assert complaint(node) == "Mount options are not supported for this volume type"
     bound(node, {"local": {"path": str(tmp_path)}}, nodeAffinity=storage.local_affinity("node-2"))
@@ -272,7 +272,7 @@ def test_an_empty_disk_is_formatted_once_for_all_its_pods(tmp_path: Path, disk: 
     node.tear_down()
     asyncio.run(node.volumes.tear_down("uid-2"))
     bound(node, {"local": {"path": disk, "fsType": "xfs"}})
-    assert "it holds ext4" in complaint(node)
+    assert "already contains ext4" in complaint(node)
     bound(node, {"local": {"path": disk, "fsType": "ext4"}})
     node.set_up(first)
     assert (node.path(first) / "file").read_text() == "kept"
@@ -286,9 +286,9 @@ def test_disk_is_not_formatted_if_read_only_partitioned_or_bad_fs_type(tmp_path:
     with open(disk, "r+b") as file:
         file.seek(446)
         file.write(struct.pack("<4xB3xII48x", 0x83, 2048, 4096) + b"\x55\xaa")
-    assert "it holds partitions" in complaint(node)
+    assert "already contains partitions" in complaint(node)
     bound(node, {"local": {"path": disk, "fsType": "d/../x"}})
-    assert "no file system's name" in complaint(node)
+    assert "not a file system name" in complaint(node)
 
 
 @needs_root

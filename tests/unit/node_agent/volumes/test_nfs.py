@@ -118,7 +118,7 @@ def test_unreachable_nfs_server_blocks_only_its_own_containers(node: Node, monke
     with silent_server(node.path(pod)):
         node.set_up(pod)
         container["volumeMounts"][0]["subPath"] = "part"
-        with pytest.raises(VolumeError, match="does not answer"):
+        with pytest.raises(VolumeError, match="is not responding"):
             asyncio.run(node.volumes.reach(pod, container))
         node.tear_down()
 

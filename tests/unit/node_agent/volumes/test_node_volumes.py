@@ -212,7 +212,12 @@ def test_files_for_variables_are_read_from_inside(tmp_path: Path) -> None:
     (folder / "large").write_bytes(bytes((1 << 20) + 1))
     os.mkfifo(folder / "pipe")
     assert node.volumes.read(pod, "v", "d/env") == b"A='1'" and node.volumes.read(pod, "v", "none") is None
-    for path, why in (("trap", "leads out"), ("large", "larger than"), ("pipe", "no file"), ("d", "no file")):
+    for path, why in (
+        ("trap", "leads out"),
+        ("large", "larger than"),
+        ("pipe", "not a regular file"),
+        ("d", "not a regular file"),
+    ):
         with pytest.raises(VolumeError, match=why):
             node.volumes.read(pod, "v", path)
 

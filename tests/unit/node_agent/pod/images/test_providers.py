@@ -107,10 +107,10 @@ async def test_credentials_are_cached_by_key_type_and_duration(*, tmp_path: Path
 @pytest.mark.parametrize(
     ("script", "said"),
     [
-        ("echo hunter2; echo hunter2 >&2; exit 3", "exit status 3"),
+        ("echo hunter2; echo hunter2 >&2; exit 3", "exited with status 3"),
         ("echo hunter2", "error decoding"),
         ("echo '[\"hunter2\"]'", "error decoding"),
-        ('sed s,/v1,/v1beta1, "$(dirname "$0")/answer"', "no CredentialProviderResponse of"),
+        ('sed s,/v1,/v1beta1, "$(dirname "$0")/answer"', "not a CredentialProviderResponse of"),
         ('sed s,Image,hunter2, "$(dirname "$0")/answer"', "valid cacheKeyType"),
         ("yes hunter2", "more than 1 MiB"),
         ("yes hunter2 >&2", "more than 1 MiB"),
@@ -131,7 +131,7 @@ async def test_hung_provider_is_killed(*, tmp_path: Path, monkeypatch: pytest.Mo
     monkeypatch.setattr(provider_call, "TIMEOUT_S", 0.1)
     node = Node(tmp_path, "sleep 600 & exec >&- 2>&-; wait")
     assert await node.providers.find(pod(), IMAGE) == []
-    assert node.events[0].endswith("it did not end within 0.1 s")
+    assert node.events[0].endswith("it timed out after 0.1 s")
 
 
 @scene(real_time, 60)
@@ -169,7 +169,7 @@ async def test_a_token_as_the_password_is_never_shared_between_pods(*, tmp_path:
     [
         (configuration(matchImage=["a"]), "line 9, providers[0].matchImage: unknown field"),
         (configuration() + "  name: again\n", "duplicate key"),
-        (configuration(name="../sh"), "without '/' and spaces"),
+        (configuration(name="../sh"), "without '/' or spaces"),
         (configuration(name="absent"), "absent did not exist on the node"),
         (configuration(name="config.yaml"), "chmod +x"),
         (configuration(matchImages=["https://reg.test"]), "without a scheme"),

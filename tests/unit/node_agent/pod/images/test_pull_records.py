@@ -64,7 +64,7 @@ def test_policies(tmp_path: Path, policy: str, loaded: bool, private: bool) -> N
     records = PullRecords(FileStore(str(tmp_path)), policy)
     pulled(records, credential())
     assert (records.is_free(image("sha256:2"), PRIVATE), records.is_free(image(), PRIVATE)) == (loaded, private)
-    with pytest.raises(ValueError, match="there is no 'Sometimes'"):
+    with pytest.raises(ValueError, match="unknown policy 'Sometimes'"):
         PullRecords(FileStore(str(tmp_path)), "Sometimes")
 
 

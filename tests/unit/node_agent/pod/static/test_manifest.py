@@ -62,10 +62,7 @@ def test_numbers_become_quantities_and_unknown_fields_warn() -> None:
     text = WEB + "    resources: {limits: {cpu: 0.5}}\n    comand: [sleep]\n"
     (pod,), notes = manifest.read(text.encode(), "web.yaml", "file", "n1")
     assert pod["spec"]["containers"][0]["resources"] == {"limits": {"cpu": "500m"}, "requests": {"cpu": "500m"}}
-    assert notes == [
-        "web.yaml line 10, spec.containers[0].comand: there is no such field, so it has no effect; "
-        "did you mean command?"
-    ]
+    assert notes == ["web.yaml line 10, spec.containers[0].comand: unknown field, ignored; did you mean command?"]
 
 
 @pytest.mark.parametrize(
@@ -74,16 +71,16 @@ def test_numbers_become_quantities_and_unknown_fields_warn() -> None:
         (WEB[:-22], "spec.containers[0].image: Required value"),
         (WEB + "    args: [a", "invalid YAML"),
         (b"\xff\xfe\x00", "is not valid UTF-16"),
-        ("hello", "a Pod is wanted"),
+        ("hello", "expected a Pod"),
         (WEB.replace("kind: Pod", "kind: Deployment"), "not a Deployment of v1"),
         (WEB.replace("name: web", "generateName: web"), "name is needed for the pod"),
         (written("Web"), "metadata.name: a lowercase RFC 1123 subdomain"),
         (written(metadata={"namespace": "../x"}), "metadata.namespace: a lowercase RFC 1123 label"),
-        (written(metadata={"uid": "../x"}), "metadata.uid: up to 64"),
-        (written(metadata={"labels": {"version": 1}}), "metadata.labels.version: text, perhaps in quotes, is wanted"),
-        (WEB + "    command: sleep 5\n", "line 9, spec.containers[0].command: a list is wanted"),
-        (written(main={"ports": [{"containerPort": "80"}]}), "a whole number is wanted, not '80'"),
-        (written(main={"ports": [None]}), "a table of fields is wanted"),
+        (written(metadata={"uid": "../x"}), "metadata.uid: must be at most 64"),
+        (written(metadata={"labels": {"version": 1}}), "metadata.labels.version: expected a string (try quoting it)"),
+        (WEB + "    command: sleep 5\n", "line 9, spec.containers[0].command: expected a list"),
+        (written(main={"ports": [{"containerPort": "80"}]}), "expected a whole number, not '80'"),
+        (written(main={"ports": [None]}), "expected a mapping of fields"),
         (written(main={"resources": {"limits": {"memory": "1 GB"}}}), "a quantity such as"),
         (WEB + '    args: ["\\ud800"]\n', "line 9: invalid YAML: found invalid Unicode character escape"),
         (written(priority=1 << 40), "is too large"),

@@ -45,10 +45,10 @@ async def test_manifest_directory_is_watched_before_it_exists(*, tmp_path: Path)
         (folder / "web").write_text(written("new"))
         await until(following, ["new-n1"])
         (folder / "more").mkdir()
-        await until(following, ["new-n1"], "more: is no file")
+        await until(following, ["new-n1"], "more: is not a regular file")
         (folder / "more").rmdir()
         (folder / "loop").symlink_to("loop")
-        await until(following, ["new-n1"], "loop: is no file")
+        await until(following, ["new-n1"], "loop: is not a regular file")
         (folder / "loop").unlink()
         (folder / "web").rename(tmp_path / "web")
         await until(following, [])
@@ -61,9 +61,9 @@ async def test_a_file_that_is_half_written_keeps_its_pod(*, tmp_path: Path) -> N
     async with contextlib.aclosing(Files(str(file), "n1", NEVER_S).follow()) as following:
         await until(following, ["web-n1"])
         file.write_text("")
-        await until(following, ["web-n1"], "is empty; what it held before goes on running")
+        await until(following, ["web-n1"], "is empty; the pods from its previous version keep running")
         file.write_text(WEB[:-22])
-        await until(following, ["web-n1"], "image: Required value; what it held before")
+        await until(following, ["web-n1"], "image: Required value; the pods from its previous version")
         file.write_text("# " + WEB.replace("\n", "\n# "))
         await until(following, [])
 
@@ -100,14 +100,18 @@ async def test_a_url_that_fails_keeps_its_pods() -> None:
         server.answer = Response(200, {}, WEB.encode())
         await until(following, ["web-n1"])
         server.answer = Response(503, {}, b"")
-        await until(following, ["web-n1"], "it answers 503")
+        await until(following, ["web-n1"], "unexpected HTTP status 503")
         server.answer = Response(200, {}, b"")
         await until(following, [])
 
 
 @pytest.mark.parametrize(
     ("url", "header", "said"),
-    [("ftp://a/b", "a:b", "only http"), ("http://a", "a", "NAME:VALUE"), ("http://u:p@a", "a:b", "give the login")],
+    [
+        ("ftp://a/b", "a:b", "only http"),
+        ("http://a", "a", "NAME:VALUE"),
+        ("http://u:p@a", "a:b", "must not contain credentials"),
+    ],
 )
 def test_invalid_manifest_url_flags_are_rejected(url: str, header: str, said: str) -> None:
     with pytest.raises(ValueError, match=said):

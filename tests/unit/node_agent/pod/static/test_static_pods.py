@@ -241,8 +241,10 @@ async def test_static_pod_errors_emit_node_events(world: World, folder: Folder) 
     world.api.fail = lambda verb, resource, _: refusal if (verb, resource) == ("create", "pods") else None
     folder.has(WEB, written(main={"image": "other:1"}))
     await world.until(lambda: world.events("FailedCreateMirrorPod"))
-    assert world.events("FailedCreateMirrorPod")[0].endswith('does not show it: namespaces "default" not found')
-    assert world.events("FailedValidation") == [f"1.yaml: duplicate pod name {MIRROR}, ignoring; 0.yaml has it"]
+    assert world.events("FailedCreateMirrorPod")[0].endswith('cannot be created: namespaces "default" not found')
+    assert world.events("FailedValidation") == [
+        f"1.yaml: duplicate pod name {MIRROR}, ignoring; already defined in 0.yaml"
+    ]
     world.api.fail = lambda *_: None
     await world.running(MIRROR)
     assert world.container(MIRROR)["image"] == "busybox:1"

@@ -216,7 +216,7 @@ async def test_annotations_do_not_open_another_namespaces_data(cluster: Cluster,
     await cluster.settle()
     assert len(await cluster.list(PVS)) == 1
     said = await failures(cluster)
-    assert "is not that of the claim kube-public/data" in said and "snapshot kube-public/s is not on node" in said
+    assert "is not bound to the PVC kube-public/data" in said and "snapshot kube-public/s is not on node" in said
 
 
 @scene(run)
@@ -264,8 +264,8 @@ async def test_retained_data_are_found_again_by_their_handle(cluster: Cluster, *
     assert await cluster.list(CONTENTS) == []
     for name, handle, error in (
         ("again", snapshots.handle(kept), ""),
-        ("wrong", "node-1/snapshot-0", "there is no folder"),
-        ("outside", "node-1/../..", "is no folder of a snapshot"),
+        ("wrong", "node-1/snapshot-0", "does not exist"),
+        ("outside", "node-1/../..", "is not a snapshot directory"),
         ("formless", "what", "must have the form NODE/DIRECTORY"),
     ):
         await cluster.create(CONTENTS, content(name, driver, handle, name, "Delete"))
@@ -306,7 +306,7 @@ async def test_a_snapshot_whose_node_or_data_are_gone_says_so(cluster: Cluster, 
     await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"}})
     await cluster.settle()
     lost, whole = await cluster.list(SNAPSHOTS)
-    assert snapshots.is_ready(whole) and "there is no folder" in snapshots.error_message(lost)
+    assert snapshots.is_ready(whole) and "does not exist" in snapshots.error_message(lost)
     assert not folder.exists()
     await cluster.delete("nodes", "node-1")
     for name in ("lost", "whole"):
