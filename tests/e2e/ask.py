@@ -1,4 +1,4 @@
-"""`ask.py URL N`: N requests one after the other, each on a new connection; prints one answer a line."""
+"""Usage: `ask.py URL N`. Send N sequential requests, each on a new connection, and print one response per line."""
 
 import sys
 import urllib.request

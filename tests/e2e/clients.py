@@ -1,4 +1,4 @@
-"""The kubectl binaries that a machine has, and Debian's own for one that has none."""
+"""Find the installed kubectl binaries, and download Debian's as a fallback."""
 
 from __future__ import annotations
 
@@ -58,19 +58,19 @@ def installed() -> tuple[str, ...]:
 
 @functools.cache
 def newest() -> str:
-    """The newest kubectl here; Debian's where there is no other."""
+    """Return the newest installed kubectl, or Debian's if none is installed."""
     return installed()[-1] if installed() else debian()
 
 
 def need(version: int, why: str) -> None:
-    """Skip the test where no kubectl of this machine is 1.`version` or newer: it would not know `why`."""
+    """Skip the test unless kubectl 1.`version` or newer is installed. `why` names the feature that needs it."""
     if minor(newest()) < version:
         pytest.skip(f"{why}: needs kubectl 1.{version}, here is 1.{minor(newest())}")
 
 
 @functools.cache
 def minor(binary: str) -> int:
-    """27 of version 1.27."""
+    """Return a kubectl binary's minor version, such as 27 for 1.27."""
     command = [binary, "version", "--client", "-o", "json"]
     said = json.loads(subprocess.run(command, check=True, capture_output=True, text=True).stdout)
     return int(said["clientVersion"]["minor"].rstrip("+"))

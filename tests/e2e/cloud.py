@@ -1,7 +1,6 @@
-"""A cluster of `argosy server` whose nodes come from AWS' API on loopback.
-
-Each instance that the API launches becomes a machine of the segment, which runs the launch template's user data and
-has a metadata service on its own loopback. The segment has no way out.
+"""Run an `argosy server` cluster whose nodes are launched by a fake AWS API on loopback.
+Each launched instance becomes a machine on the test subnet. It runs the launch template's user data and has a
+metadata service on its own loopback. The subnet has no outbound access.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ NODE = ("--node-label", f"pool={GROUP}", "--node-taint", "spot=true:PreferNoSche
 
 
 class Site:
-    """The first machine is the control plane, the second a node that stays; the others wait to be launched."""
+    """A test cloud: a control plane machine, one permanent node, and spare machines to launch as instances."""
 
     def __init__(self, cloud: aws.Aws, machines: dict[int, Machine], folder: Path, url: str) -> None:
         self.cloud, self.folder = cloud, folder
@@ -69,7 +68,7 @@ class Site:
         machine.run("env", path, f"ARGOSY_CLUSTER={machine.name}", str(script))
 
     def follow(self, ending: threading.Event) -> None:
-        """The cloud's part: machines come and go as the API's instances do."""
+        """Start and stop machines to match the fake API's instances, until `ending` is set."""
         try:
             while not ending.wait(0.5):
                 wanted = self.cloud.machines()

@@ -1,4 +1,4 @@
-"""Several `argosy` commands in one process, for those that take longer to start than for what they do."""
+"""Run several `argosy` commands in one process, to avoid paying the startup time for each."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ for line in lines:
 
 
 class Done(NamedTuple):
-    """What became of a command."""
+    """The exit code and output of one command."""
 
     code: int
     printed: str
@@ -45,7 +45,7 @@ class Done(NamedTuple):
 
 
 def line(name: str, *commands: Sequence[str]) -> list[str]:
-    """What runs commands for the cluster `name`; `results` reads what it prints."""
+    """Build the command line that runs `commands` on the cluster `name`. Parse its output with `results`."""
     return [sys.executable, "-c", PROGRAM, json.dumps([name, *commands])]
 
 
@@ -54,6 +54,6 @@ def results(printed: str) -> list[Done]:
 
 
 def in_turn(cluster: Cluster, *commands: str) -> list[Done]:
-    """Commands without blanks in their arguments, one after the other."""
+    """Run commands in order and return their results. Arguments must not contain spaces."""
     made = line(cluster.name, *(command.split() for command in commands))
     return results(run(made, environment={**places.SAFE, "KUBECONFIG": str(cluster.kubeconfig)}).stdout)

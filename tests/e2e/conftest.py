@@ -1,4 +1,4 @@
-"""One cluster for the end-to-end tests that ask for `cluster`; the demo runs on it from the first that wants it."""
+"""Fixtures for end-to-end tests: the shared cluster's configuration, a demo application and a load generator."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def is_apart(item: pytest.Item) -> bool:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    # The shared cluster starts when it is needed. Whatever a crash leaves behind shall not be the others' trouble.
+    # Run shared-cluster tests last, and crash tests last of all, so that their leftovers affect no other test.
     items.sort(key=lambda item: (shares(item), item.path.name in ("test_crashes.py", "test_page.py")))
     for item in items:
         if "/e2e/" in str(item.path):
@@ -59,13 +59,13 @@ def cluster_kubectl() -> str:
 
 @pytest.fixture(scope="session")
 def published() -> tuple[int, int]:
-    """A port of this machine, and the node port that it leads to on the shared cluster."""
+    """Return a host port and the node port that it is published to on the shared cluster."""
     return free_ports(1)[0], 30999
 
 
 @pytest.fixture(scope="session")
 def registries(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """As a user of k3s has them: mirrors, of which the first is down, and a password."""
+    """Write a k3s-style registries.yaml with a password and two mirrors, the first of which is down."""
     known = f"{HOST}:{KNOWN_PORT}"
     mirror = {"endpoint": [f"http://{HOST}:1", f"http://{known}"], "rewrite": {"^(.*)$": "cache/$1"}}
     given = {
@@ -79,9 +79,8 @@ def registries(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], registries: Path) -> list[str]:
-    """A node's loss is noticed and acted on within seconds instead of upstream's minutes; registries on the LAN.
-
-    One store member will do for the first session, where nothing harms the store.
+    """Return the shared cluster's flags, which shorten timeouts to seconds and add registries on the LAN.
+    The first session has only one etcd member, because none of its tests injects etcd faults.
     """
     is_second = any(shares(item) and item.get_closest_marker("apart") for item in request.session.items)
     return [
@@ -114,7 +113,7 @@ def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], re
 
 @pytest.fixture
 def unrecorded(cluster: Cluster) -> Iterator[None]:
-    """For who begins a recording of their own: the plugin's makes way, and begins anew afterwards."""
+    """Stop the pytest plugin's recording so that a test can make its own, and restart it afterwards."""
     was_on = recording.stop(Layout(cluster.name))
     yield
     (recording.start if was_on else recording.stop)(Layout(cluster.name))
@@ -185,7 +184,7 @@ class Load:
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def finish(self) -> dict:
-        """Stop; gives {"sent", "failed", "errors", "answers": {body: count}, "seconds"}."""
+        """Stop the load and return {"sent", "failed", "errors", "answers": {body: count}, "seconds"}."""
         out, _ = self._process.communicate("", timeout=60)
         return json.loads(out)
 

@@ -1,4 +1,4 @@
-"""What of a cluster can be seen on the host, found without the product's own means of finding it."""
+"""Find a cluster's resources on the host, independently of Argosy's own cleanup code."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def processes(name: str) -> list[int]:
 
 
 def traces(name: str) -> list[str]:
-    """Everything there is of a cluster but its logs: empty after `argosy down`."""
+    """List everything of a cluster on the host except its logs. The list is empty after `argosy down`."""
     found = [f"process {pid}" for pid in processes(name)]
     with contextlib.suppress(FileNotFoundError):
         found += [f"namespace {item}" for item in os.listdir("/run/netns") if item.startswith(f"argosy-{name}-")]
@@ -46,7 +46,7 @@ def traces(name: str) -> list[str]:
 
 
 def forget_boot(name: str) -> None:
-    """Take away what a reboot does of a cluster whose processes have ended."""
+    """Remove a stopped cluster's network namespaces and /run directory, as a reboot would."""
     for item in os.listdir("/run/netns"):
         if item.startswith(f"argosy-{name}-"):
             subprocess.run(["ip", "netns", "del", item], check=True)

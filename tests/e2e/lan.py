@@ -8,5 +8,5 @@ from argosy.testing import Cluster
 
 
 def address(cluster: Cluster, first: str) -> str:
-    """What an address of 10.77.0.0/16, where the first cluster is, is on this one's LAN."""
+    """Translate an address in 10.77.0.0/16, the first cluster's LAN, to this cluster's LAN."""
     return on(configuration.current(Layout(cluster.name)).lan, first)

@@ -1,6 +1,5 @@
-"""Machines for tests: network namespaces on one bridge, all of a test's making.
-
-`argosy` runs in each as it would on a machine, with a name for each, as they share their disks.
+"""Simulate several machines as network namespaces on one bridge.
+`argosy` runs in each as on a real machine. Each uses a different cluster name, because they share one disk.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ from tests.e2e import commands
 from tests.e2e.commands import Done
 
 GATEWAY = "10.9.0.254"
-"""Where the machines' networks end: it knows the machines, but no pods."""
+"""The machines' default gateway, which has routes to machines but not to pods."""
 FAR_GATEWAY = "10.9.1.254"
 ARGOSY = [sys.executable, "-m", "argosy.cli"]
 SETTINGS = ("ip_forward", "conf/all/route_localnet")
@@ -35,12 +34,12 @@ SETTINGS = ("ip_forward", "conf/all/route_localnet")
 
 @dataclass
 class Machine:
-    """One of them."""
+    """A simulated machine: a network namespace with its own cluster name and kubeconfig."""
 
     number: int
     namespace: str
     name: str
-    """What it calls the cluster."""
+    """The name of the cluster on this machine."""
     kubeconfig: Path
     is_far: bool = False
     """In a second segment, for which the switch is a router."""
@@ -65,7 +64,7 @@ class Machine:
         return self.run(*ARGOSY, *arguments, "--name", self.name).stdout
 
     def refused(self, *arguments: str) -> str:
-        """What a command that must fail says."""
+        """Run an `argosy` command that must fail, and return its stderr."""
         done = self.run(*ARGOSY, *arguments, "--name", self.name, check=False)
         assert done.returncode == 1, done.stdout + done.stderr
         return done.stderr
@@ -74,11 +73,11 @@ class Machine:
         return commands.results(self.run(*commands.line(self.name, *lines)).stdout)
 
     def plug(self, state: str) -> None:
-        """Its cable, `up` or `down`, at the switch."""
+        """Set this machine's port on the switch `up` or `down`."""
         netns.batch([f"link set v{self.number} {state}"], self.namespace.rpartition("-")[0] + "-0")
 
     def die(self) -> None:
-        """Without a last word: nobody hears its connections end."""
+        """Disconnect the machine and then kill its processes, so that peers never see its connections close."""
         self.plug("down")
         for name in self.clusters():
             layout = Layout(name)
@@ -88,7 +87,7 @@ class Machine:
                         os.kill(pid, signal.SIGKILL)
 
     def clusters(self) -> list[str]:
-        """What it calls those that it has: its name, or one that begins with it."""
+        """Return the names of this machine's clusters, which all start with its `name`."""
         return [name for name in cluster.clusters() if name.startswith(self.name)]
 
     def settings(self) -> list[str]:
@@ -110,7 +109,9 @@ class Machine:
 
 @contextlib.contextmanager
 def segment(prefix: str, count: int, folder: Path, far: Collection[int] = ()) -> Iterator[dict[int, Machine]]:
-    """So many, numbered from 1; those of `far` are in a segment beside it. Their clusters go with them."""
+    """Yield `count` machines numbered from 1, with those in `far` on a second subnet. Remove their clusters at
+    exit.
+    """
     if os.geteuid() != 0:
         pytest.skip("needs root")
     prefix += RealRng().token(3).hex()
@@ -149,7 +150,7 @@ def segment(prefix: str, count: int, folder: Path, far: Collection[int] = ()) ->
 
 
 def deployment(name: str, replicas: int = 2) -> list[dict]:
-    """Pods, no two on one node, and a Service for them."""
+    """Build a Deployment with at most one pod per node, and its Service."""
     labels = {"app": name}
     container = {
         "name": "web",

@@ -1,4 +1,4 @@
-"""Namespaces for tests, made and left without starting kubectl, which takes a tenth of a second of processor time."""
+"""Create and delete test namespaces without kubectl, which takes 0.1 s of CPU time to start."""
 
 from __future__ import annotations
 
@@ -7,16 +7,16 @@ from argosy.testing import Cluster
 
 
 def create(cluster: Cluster, name: str) -> None:
-    """Ready for pods, which need its service account."""
+    """Create a namespace and wait for its default service account, which pods need."""
     cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
     cluster.wait("serviceaccount/default", "create", "-n", name)
 
 
 def delete(cluster: Cluster, name: str) -> None:
-    """What is in it ends while other tests go on."""
+    """Delete a namespace without waiting for its contents to terminate."""
 
     def deleted() -> bool:
-        """Also when an API server that was killed did it and could not say so."""
+        """Delete the namespace. A 404 means that a killed API server deleted it before it could respond."""
         try:
             cluster.ask(lambda client: client.namespaces.delete(name))
         except ApiError as error:

@@ -1,4 +1,4 @@
-"""Several control planes on machines of a test (`tests.e2e.machines`), and a load that counts what they lose."""
+"""Helpers for clusters with several control planes, and a load generator that detects lost writes and requests."""
 
 from __future__ import annotations
 
@@ -29,21 +29,21 @@ while [ ! -e /tmp/stop ]; do
     usleep 50000
 done
 rm /tmp/stop"""
-"""By name, so that DNS is asked each time, as patiently as the C library does by itself."""
+"""A script that requests the Service by name, so that every request queries DNS with libc's default timeouts."""
 
 
 def cluster_of(plane: Machine) -> Cluster:
-    """Asks its API server through its socket, which is on the disk that the machines share."""
+    """Return a cluster handle that uses this control plane's Unix socket on the machines' shared disk."""
     return Cluster(plane.name, plane.kubeconfig, clients.newest())
 
 
 def join_line(plane: Machine, *flags: str) -> list[str]:
-    """What `argosy token create` says is to be typed, without `argosy`."""
+    """Create a token and return the arguments of the `argosy join` command that is printed for it."""
     return shlex.split(plane.argosy("token", "create", *flags))[1:]
 
 
 def start_web(plane: Machine) -> str:
-    """One pod behind a Service; gives that's address."""
+    """Deploy one web pod behind a Service and return the Service's cluster IP."""
     cluster = cluster_of(plane)
     for obj in deployment("web", replicas=1):
         cluster.apply(obj)
@@ -80,7 +80,7 @@ def tls_of(plane: Machine, identity: str = "admin") -> ssl.SSLContext:
 
 @dataclass
 class Tally:
-    """Of one kind of request."""
+    """The response times and failure count of one kind of request."""
 
     answered_s: list[float] = field(default_factory=list)
     failed: int = 0
@@ -98,7 +98,7 @@ class Load:
     """Writes at the cluster's one address, and requests through a Service: from a node, and by name from a pod."""
 
     def __init__(self, node: Machine, plane: Machine, service_ip: str, host: str = VIRTUAL_IP) -> None:
-        """`plane` is one that stays."""
+        """Prepare the load. `plane` must be a control plane that stays up."""
         self.writes, self.requests = Tally(), Tally()
         self.acknowledged: list[str] = []
         self.by_name = Tally()
@@ -132,7 +132,7 @@ class Load:
         assert wait_until(lambda: len(self.acknowledged) >= wanted, 60.0, PACE_S), "writes do not go on"
 
     def check(self) -> None:
-        """Nothing was lost."""
+        """Assert that no acknowledged write was lost and that no Service request failed."""
         there = {item["metadata"]["name"] for item in self._cluster.get("configmaps")["items"]}
         print(f"writes: {self.writes}; requests: {self.requests}; by name: {self.by_name}")
         assert not set(self.acknowledged) - there

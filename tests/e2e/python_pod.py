@@ -1,4 +1,4 @@
-"""A test's own program in a pod. It runs by the Python that runs the tests, which nodes see as this machine does."""
+"""Run a test's Python program in a pod, using the test process's interpreter through hostPath mounts."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def serve(cluster: Cluster, space: str, name: str, program: Path, ports: dict[in
 
 
 def interpreter(*further: str) -> tuple[str, list[dict], list[dict]]:
-    """Python's path, and the mounts and volumes by which a container has it, with `further` folders of the node."""
+    """Return Python's path and the mounts and volumes that give a container Python and the `further` directories."""
     folders = {"/usr": "/usr", "/lib": "/usr/lib", "/lib64": "/usr/lib64"}
     folders |= {path: path for path in (sys.base_prefix, *further) if not path.startswith("/usr/")}
     mounts = [{"name": f"at{at}", "mountPath": path, "readOnly": True} for at, path in enumerate(folders)]

@@ -36,7 +36,7 @@ def answered(review: dict, allowed: bool, **response: object) -> bytes:
 
 
 async def behave(path: str, body: bytes, writer: asyncio.StreamWriter) -> bytes:
-    """What the webhook at a path does."""
+    """Return the raw HTTP response of the webhook at `path`. Some paths misbehave on purpose."""
     review = json.loads(body)
     if path == "/label":
         obj = review["request"]["object"]
@@ -73,7 +73,9 @@ async def serve_webhooks(address: str, context: ssl.SSLContext) -> asyncio.Serve
 
 
 class Flavours:
-    """Kept in memory, with what the garbage collector needs of an API: uids, revisions, watches."""
+    """In-memory storage for the aggregated API, with the UIDs, revisions and watches that garbage collection
+    needs.
+    """
 
     def __init__(self) -> None:
         self.items: dict[tuple[str, str], dict] = {}

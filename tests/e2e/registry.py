@@ -17,9 +17,9 @@ from argosy.testing import Cluster
 from tests.image_archives import archived
 
 PUBLIC_PORT, PRIVATE_PORT, KNOWN_PORT = 5000, 5001, 5002
-"""Of the last one, nodes know the password."""
+"""Registry ports. Nodes are configured with the password of the last one."""
 HOST = "198.51.100.1"
-"""Of TEST-NET-2: known before the cluster is, whose LAN may have any range."""
+"""A TEST-NET-2 address, which can be fixed before the cluster's LAN CIDR is known."""
 MACHINE = f"/proc/{os.getpid()}/ns/net"
 """This machine's own network namespace."""
 USER, PASSWORD = "ali", "sesame"
@@ -63,8 +63,9 @@ class Pusher:
 
 
 class Registry(Pusher):
-    """Runs in the LAN's own namespace, which every node asks for other networks, or on the loopback of `namespace`;
-    `private` asks for a password."""
+    """A docker-registry process in the cluster's LAN namespace, or on the loopback of `namespace`.
+    All nodes route through the LAN namespace. With `private`, the registry requires a password.
+    """
 
     def __init__(self, cluster: Cluster, folder: Path, *, private: bool, port: int = 0, namespace: str = "") -> None:
         folder.mkdir()
@@ -92,7 +93,7 @@ class Registry(Pusher):
 
 
 def image(name: str, word: str) -> oci.Image:
-    """Busybox with a file /word; `name` is its name in an archive."""
+    """Build a busybox image named `name` whose /word file contains `word`."""
     busybox = next(Path(path) for path in builtin_images.BUSYBOX if Path(path).exists())
     layer = oci.Layer(
         files={"bin/busybox": (busybox.read_bytes(), 0o755), "word": (word.encode(), 0o644)},

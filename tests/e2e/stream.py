@@ -1,4 +1,4 @@
-"""A stream of writes through the API, and what became of those that were acknowledged."""
+"""Write to the API continuously in the background, and check that no acknowledged write is lost."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from argosy.testing import Cluster
 
 NAMESPACE = "default"
 PAUSE_S = 0.1
-"""Between two writes of a writer: what a cluster does meanwhile is tested, not how much it can do."""
+"""The delay between a writer's writes. The tests measure correctness, not throughput."""
 
 
 @dataclass(frozen=True)
@@ -73,7 +73,7 @@ class Stream:
         return max(after - before for before, after in itertools.pairwise(times))
 
     def lost(self) -> list[str]:
-        """Acknowledged writes that the API does not have, or has otherwise."""
+        """Return the names of acknowledged writes that are missing or have a different value."""
 
         async def listed() -> dict[str, str]:
             client = self._cluster.client()

@@ -56,5 +56,5 @@ def service(space: str, name: str = "web", **spec: object) -> dict:
 
 
 def on_lan(cluster: Cluster, *command: str, member: str = "lan") -> str:
-    """What a command prints in a namespace of the cluster's LAN."""
+    """Run a command in a network namespace of the cluster's LAN and return its output."""
     return run(["nsenter", f"--net=/run/netns/argosy-{cluster.name}-{member}", *command]).stdout

@@ -45,7 +45,7 @@ def api(method: str, path: str, body: object = None, kind: str = "json"):
 
 
 def log_in(asked: dict) -> tuple[int, dict]:
-    """A role is for the service account of its name."""
+    """Handle a Vault login. A role may be used only by the service account with the same name."""
     review = {"spec": {"token": asked["jwt"]}}
     status = json.load(api("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review))["status"]
     if status.get("user", {}).get("username") != f"system:serviceaccount:{namespace()}:{asked['role']}":

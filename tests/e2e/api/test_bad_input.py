@@ -1,4 +1,4 @@
-"""What a careless or hostile client sends: each gets the Status that Kubernetes gives, and the server lives."""
+"""Test that malformed requests get the same Status as in Kubernetes and do not crash the API server."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from argosy.testing import Cluster
 
 
 class Raw:
-    """HTTP with the administrator's certificate, or without."""
+    """An HTTPS client that authenticates with the admin certificate or a bearer token."""
 
     def __init__(self, cluster: Cluster, tmp: str) -> None:
         config = yaml.safe_load(cluster.kubeconfig.read_text())

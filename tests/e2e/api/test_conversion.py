@@ -47,7 +47,7 @@ def definition(space: str, bundle: bytes, stored: str) -> dict:
 
 @pytest.fixture
 def space(cluster: Cluster, tmp_path: Path) -> Iterator[str]:
-    """A namespace with the webhook Ready, and the definition, stored as v1."""
+    """Yield a namespace with a ready conversion webhook, and install the CRD with v1 as its storage version."""
     with web.namespace(cluster, "conversion") as name:
         code = Path(__file__).with_name("conversion_webhook.py")
         authority = python_pod.serve(cluster, name, "converter", code, {443: PORT}, tmp_path)
@@ -113,7 +113,7 @@ def test_conversion_webhook_converts_served_and_stored_versions(cluster: Cluster
     cluster.kubectl("scale", "deployment/converter", "-n", space, "--replicas=0")
 
     def refused() -> bool:
-        """A new state, as the API server keeps what it has once converted."""
+        """Check that conversion fails. Write first, because the API server caches converted objects."""
         write("v2")
         done = cluster.kubectl_result("get", f"endpoints.v1.{GROUP}", "first", "-n", space)
         assert f"conversion webhook for {GROUP}/v2, Kind=Endpoint failed" in done.stderr, done.stdout + done.stderr

@@ -1,4 +1,4 @@
-"""Custom resources as `kubectl` users have them: defined, explained, validated, shown, scaled, applied, deleted."""
+"""Test custom resources through kubectl: define, explain, validate, print, scale, apply and delete."""
 
 from __future__ import annotations
 

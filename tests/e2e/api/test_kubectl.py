@@ -1,6 +1,5 @@
-"""What a person types: the everyday verbs, from the kubectls that this machine has and from Debian's 1.20.
-
-The newest one types the pages of docs/, too (`test_docs.py`), so here its everyday life is for `make soak`.
+"""Test the everyday kubectl commands with the installed kubectl versions and Debian's 1.20.
+`test_docs.py` already runs the newest kubectl, so `test_everyday_life` uses that version only in `make soak`.
 """
 
 from __future__ import annotations
@@ -16,14 +15,14 @@ from tests.soak import SOAKING
 
 
 def _all() -> tuple[str, ...]:
-    """Debian's, which is the oldest, and the newest; `make soak` tries those between them, too."""
+    """Return Debian's kubectl (the oldest) and the newest one; in `make soak`, all versions in between too."""
     return (clients.debian(), *(clients.installed() if SOAKING else clients.installed()[-1:]))
 
 
 @pytest.fixture(params=range(len(_all())), ids=lambda index: _all()[index].rsplit("/", 1)[-1] + f"-{index}")
 def kubectl(request: pytest.FixtureRequest, cluster: Cluster):
     binary = _all()[request.param]
-    # The one of the test before may still be going.
+    # The previous test's namespace may still be terminating.
     namespace = f"k{request.param}-{request.function.__name__.removeprefix('test_').replace('_', '-')}"
     cluster.kubectl("create", "namespace", namespace, binary=binary)
 
@@ -81,7 +80,7 @@ def test_everyday_life(cluster: Cluster, kubectl) -> None:
     assert "web" in kubectl("get", "all")
 
     def told() -> bool:
-        """Events and what a container prints come when they come."""
+        """Check the Events and container logs, which arrive asynchronously."""
         described = kubectl("describe", "pod", pod)
         assert "Node:" in described and "Container started" in described
         assert "ScalingReplicaSet" in kubectl("describe", "deployment", "web")

@@ -1,4 +1,4 @@
-"""ValidatingAdmissionPolicies as `kubectl` users have them: written, in force, with parameters, warning, gone."""
+"""Test ValidatingAdmissionPolicies through kubectl: creation, enforcement, parameters, warnings and deletion."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ EXAMPLE = ROOT / "deploy" / "examples" / "policy.yaml"
 
 @pytest.fixture
 def in_force(cluster: Cluster) -> Iterator[Cluster]:
-    """The example's policy and binding, and a namespace that they are about."""
+    """Apply the example policy and binding, and create a namespace that they match."""
     cluster.kubectl("apply", "-f", str(EXAMPLE))
     labels = {"limited": "yes"}
     cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE, "labels": labels}})
@@ -32,7 +32,7 @@ def test_validating_admission_policy_is_enforced(in_force: Cluster) -> None:
     by = f"ValidatingAdmissionPolicy '{NAME}' with binding '{NAME}' denied request: "
 
     def written(name: str, replicas: int, kind: str = "Deployment") -> str:
-        """What stderr says of an attempt to write it."""
+        """Try to apply a workload and return kubectl's stderr."""
         labels = {"app": name}
         container = {"name": "c", "image": "busybox:1.35", "command": ["sleep", "3600"]}
         template = {"metadata": {"labels": labels}, "spec": {"containers": [container]}}

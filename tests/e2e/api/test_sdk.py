@@ -35,7 +35,7 @@ def namespace(cluster: Cluster) -> Iterator[None]:
 
 @contextlib.contextmanager
 def example(cluster: Cluster, tmp_path: Path, name: str, *arguments: str) -> Iterator[Path]:
-    """One of the examples while it runs; gives the file of what it prints."""
+    """Run an SDK example in the background and yield the file that receives its output."""
     printed = tmp_path / "printed"
     with printed.open("w") as out:
         running = subprocess.Popen(
@@ -125,7 +125,7 @@ POD = {
 
 @pytest.fixture
 def with_client(cluster: Cluster) -> Callable[..., None]:
-    """`with_client(body)` runs `await body(client)`, with one that a program makes for itself."""
+    """Return a function that runs `await body(client)` with a client built from the kubeconfig."""
 
     def run(body) -> None:
         async def whole() -> None:
@@ -196,7 +196,7 @@ async def test_handles_apply_and_a_followed_watch(client: Client, *, cluster: Cl
     assert (conflict.value.code, conflict.value.reason) == (409, "Conflict")
     await sees(("ADDED", "1"))
     cluster.kill("apiserver-1")
-    # Reads are patient; who writes looks first whether there is a server again.
+    # Reads are retried, so read first to wait for an API server before writing.
     assert (await maps.get("applied", namespace=NAMESPACE))["data"] == {"a": "1"}
     await maps.apply({**wanted, "data": {"a": "2"}}, field_manager="second", force=True)
     await sees(("ADDED", "1"), ("MODIFIED", "2"))
@@ -206,7 +206,7 @@ async def test_handles_apply_and_a_followed_watch(client: Client, *, cluster: Cl
 
 
 def test_cluster_get_returns_the_same_as_kubectl_get(cluster: Cluster) -> None:
-    """Of every built-in kind, an object of a kind with several versions among them."""
+    """Compare objects of all built-in kinds, including a kind that has several versions."""
     target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "none"}
     metadata, spec = {"name": "idle", "namespace": NAMESPACE}, {"maxReplicas": 2, "scaleTargetRef": target}
     cluster.apply(
@@ -234,7 +234,7 @@ def test_cluster_get_returns_the_same_as_kubectl_get(cluster: Cluster) -> None:
 
 
 def test_cluster_apply_is_compatible_with_kubectl_apply(cluster: Cluster) -> None:
-    """Whose merge goes on from there: it knows what was said, and so what is taken back."""
+    """kubectl sees the last applied configuration, and fields omitted later are removed."""
     wanted = {"apiVersion": "v1", "kind": "ConfigMap", "data": {"a": "1", "b": "2"}}
     wanted["metadata"] = {"name": "settings", "namespace": NAMESPACE}
     cluster.apply(wanted)

@@ -1,4 +1,4 @@
-"""Secrets that an injected agent or a controller brings to a pod; secret_services.py stands in for their programs."""
+"""Test delivering secrets to pods by an injected agent or a controller, both faked by secret_services.py."""
 
 from __future__ import annotations
 
@@ -110,7 +110,7 @@ def space(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterato
 
 
 def pod(space: str, name: str, *, inject: str = "", secret: str = "") -> list[dict]:
-    """With a service account of its name."""
+    """Build a pod and a service account with the same name."""
     about = {"name": name, "namespace": space}
     container: dict = {"name": "main", "image": "busybox:1.35", "command": ["sleep", "1000"]}
     spec = {"serviceAccountName": name, "terminationGracePeriodSeconds": 0, "containers": [container]}

@@ -1,4 +1,4 @@
-"""Others' servers behind the API server: admission webhooks and an aggregated API, good and bad ones; and quotas."""
+"""Test admission webhooks and an aggregated API, both working and broken, and resource quotas."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ class Reference:
 
 
 def objects(host: str) -> list[dict]:
-    """Two Services whose Endpoints are set by hand, and what the reference server may do."""
+    """Build the reference server's RBAC bindings and its two Services with manual Endpoints."""
     made: list[dict] = []
     for name, port in (("webhook", WEBHOOK_PORT), ("aggregated", AGGREGATED_PORT)):
         metadata = {"name": name, "namespace": NAMESPACE}
@@ -124,7 +124,7 @@ def reference(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Ite
 
 @pytest.fixture
 def configure(cluster: Cluster) -> Iterator[object]:
-    """`configure("Mutating", hook…)` writes a configuration, which goes with the test."""
+    """Yield a function that creates a webhook configuration, which is deleted after the test."""
     made: list[str] = []
 
     def write(kind: str, *hooks: dict) -> None:
@@ -197,7 +197,7 @@ def test_broken_webhooks_fail_the_request_but_not_the_api_server(
 
 @pytest.fixture
 def flavours(cluster: Cluster, reference: Reference) -> Iterator[None]:
-    """The aggregated API, and that kubectl knows it."""
+    """Register the aggregated API and wait until kubectl discovers it."""
     cluster.apply(
         {
             "apiVersion": "apiregistration.k8s.io/v1",
@@ -254,7 +254,7 @@ def test_aggregated_api_is_served_and_reports_its_availability(
 
 
 def test_garbage_collection_covers_aggregated_objects(cluster: Cluster, reference: Reference, flavours: None) -> None:
-    """As any other: what is owned goes after its owner, whichever of the two another server keeps."""
+    """Dependents are deleted after their owner, whichever of the two the aggregated API server stores."""
 
     def owned_by(obj: dict) -> dict:
         fields = {name: obj["metadata"][name] for name in ("name", "uid")}

@@ -1,6 +1,5 @@
-"""Upstream's own autoscaling on a cluster that has Argosy's: KEDA's manifests, and charts that bring what is there.
-
-The charts are small ones that bring what KEDA's and metrics-server's do: an APIService, a definition, a lease.
+"""Test that KEDA's manifests and upstream-style Helm charts coexist with Argosy's built-in autoscaling.
+The small test charts install what the KEDA and metrics-server charts do: an APIService, a CRD and a Lease.
 """
 
 import json

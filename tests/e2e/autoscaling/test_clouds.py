@@ -1,4 +1,4 @@
-"""Nodes from a cloud, the whole way: AWS' API on loopback, and machines that really run the start script."""
+"""Test cloud node autoscaling end to end, with a fake AWS API and machines that run the real start script."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ CHEAPER = {
     "stabilizationWindowSeconds: 15": "stabilizationWindowSeconds: 6",
 }
 PODS_ON_BASE = 1
-"""It has one CPU."""
+"""The base node has one CPU."""
 
 pytestmark = pytest.mark.timeout(900)
 
@@ -53,7 +53,7 @@ def site(tmp_path: Path) -> Iterator[Site]:
 
 @pytest.fixture
 def external(site: Site) -> Iterator[Sequence[str]]:
-    """A program beside the control plane that serves AWS' groups; gives the flags by which it is asked."""
+    """Run an externalgrpc provider for the fake AWS groups, and yield the autoscaler flags that connect to it."""
     folder, address = site.folder, "127.0.0.1:8086"
     authority = pki.Authority.create("provider", real_host())
     (folder / "ca.crt").write_bytes(authority.certificate)
@@ -70,7 +70,7 @@ def external(site: Site) -> Iterator[Sequence[str]]:
 
 
 class Shop(OnCpu):
-    """The example's, with answers so cheap that a machine with much else to do gives them all in time."""
+    """The example shop workload with cheaper requests, so that a busy machine still responds in time."""
 
     def __init__(self, site: Site) -> None:
         self._site = site

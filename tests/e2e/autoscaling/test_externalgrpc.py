@@ -1,4 +1,4 @@
-"""A cluster that leaves its node groups to another autoscaler, and one that asks for them by upstream's wire."""
+"""Test serving node groups to another autoscaler, and consuming them, over upstream's externalgrpc protocol."""
 
 import asyncio
 import os

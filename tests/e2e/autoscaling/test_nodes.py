@@ -1,7 +1,6 @@
-"""The node autoscaler on a real cluster: pods that do not fit bring real nodes, which go when not needed.
-
-Nodes come and go, so it has its own cluster: the one that docs/kubernetes/node-autoscaling.md starts, of one node
-and a group that begins with none; and a second group, of nodes with more CPUs and less memory.
+"""Test that the node autoscaler adds real nodes for pending pods and removes unneeded ones.
+The tests use their own cluster, the one from docs/kubernetes/node-autoscaling.md: one node and an initially empty
+group. A second group has nodes with more CPUs and less memory.
 """
 
 import json
@@ -30,7 +29,7 @@ FLAGS = [
 
 
 def as_written() -> list[str]:
-    """The flags of the `argosy up` on the page that has short times."""
+    """Return the flags of the documented `argosy up` command that uses short intervals."""
     text = DOCS.read_text(encoding="utf-8").replace("\\\n", " ")
     return shlex.split(re.findall(r"^ {4}argosy up --nodes 1 (.*--scan-interval.*)", text, re.MULTILINE)[0])
 
@@ -92,7 +91,7 @@ def test_kind_config_file_is_applied_to_the_cluster(small: Cluster, folder: Path
 
 
 def template(name: str, *pools: str, **requests: str) -> dict:
-    """What Deployments and DaemonSets have in common: pods for nodes of these pools, with a volume of their own."""
+    """Build a Deployment or DaemonSet spec for pods that have an emptyDir volume and run in the given pools."""
     container = {
         "name": "app", "image": "busybox:1.35", "command": ["sleep", "100000"],
         "resources": {"requests": requests},
@@ -120,7 +119,7 @@ def deployment(replicas: int, name: str = "web", pools: Sequence[str] = ("small"
 
 
 def nodes(cluster: Cluster, group: str = "small") -> list[str]:
-    """Those of the group."""
+    """Return the sorted names of the nodes in a node group."""
     found = cluster.get("nodes", "-l", f"argosy.dev/node-group={group}")["items"]
     return sorted(item["metadata"]["name"] for item in found)
 
@@ -148,7 +147,7 @@ def ready(cluster: Cluster) -> list[str]:
 
 
 def nothing_left(cluster: Cluster) -> bool:
-    """Whether the machine and the cluster have nothing more of nodes of the group; a failure says what they have."""
+    """Assert that nothing of the group's nodes remains on the machine or in the cluster, and return True."""
     spaces = subprocess.run(["ip", "netns", "list"], capture_output=True, text=True, check=True).stdout
     found = [line for line in spaces.splitlines() if f"argosy-{cluster.name}-node-small" in line]
     found += [str(path) for path in (cluster.state / "nodes").glob("node-small-*")]
@@ -164,12 +163,12 @@ def nothing_left(cluster: Cluster) -> bool:
 
 
 def test_pending_pods_trigger_scale_up(small: Cluster) -> None:
-    """They are left to the next test, which would else have to wait for its own."""
+    """The nodes are left running, so that the next test need not wait for new ones."""
     assert nodes(small) == []
     small.apply(deployment(3))
     small.eventually(lambda: len(nodes(small)) == 2, what="two nodes, the group's maximum")
     small.eventually(lambda: len(ready(small)) == 2 and ready(small) == nodes(small), what="a pod runs on each")
-    # In one step or in two: the pods may come before and after a look.
+    # Scale-up takes one step or two, because a scan may run between the pods' creations.
     assert min(events(small, "TriggeredScaleUp")).startswith("pod triggered scale-up: [{small 0->")
     said = "pod didn't trigger scale-up: 1 max node group size reached, "
     said += "1 node(s) didn't match Pod's node affinity/selector"
@@ -184,16 +183,15 @@ def test_pending_pods_trigger_scale_up(small: Cluster) -> None:
 
 
 def why_they_stay(cluster: Cluster) -> list[str]:
-    """What the autoscaler's status says of the nodes of the group: the reason without the pod."""
+    """Return the reasons, without pod names, why the autoscaler cannot remove the group's nodes."""
     status = cluster.get("configmap", "cluster-autoscaler-status", "-n", "kube-system")["data"]["status"]
     (group,) = (item for item in yaml.safe_load(status)["nodeGroups"] if item["name"] == "small")
     return [reason.partition(":")[0] for reason in group["scaleDown"].get("unremovable", {}).values()]
 
 
 def test_scale_down_waits_for_volumes_and_pdbs_then_drains_nodes(small: Cluster) -> None:
-    """Two nodes, of which one would do, stay for their pods' volumes, then for a budget; one goes when both allow it.
-
-    A DaemonSet keeps none; the supervisor's death meanwhile changes nothing.
+    """Local volumes and then a PDB block scale-down; one of two nodes is removed once both allow it.
+    Neither a DaemonSet nor killing the supervisor affects the result.
     """
     agents = {
         "apiVersion": "apps/v1",

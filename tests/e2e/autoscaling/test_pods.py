@@ -34,7 +34,7 @@ global: {evaluation_interval: 1s}
 rule_files: [/etc/prometheus/rules.yaml]
 """
 ADAPTER = ROOT / "deploy" / "examples" / "metrics-adapter.yaml"
-"""Its rule for queue_length is used as it is; these come to it."""
+"""The example's queue_length rule is used unchanged; the tests add more rules."""
 MORE_RULES = """
 rules:
 - seriesQuery: 'hits{service!=""}'
@@ -273,7 +273,7 @@ def test_hpa_scales_on_prometheus_metrics_and_ignores_invalid_rules(space: Clust
 
 
 def thin(name: str, mode: str, *command: str, replicas: int = 1) -> tuple[dict, dict]:
-    """A Deployment that asks for far too little, and its VerticalPodAutoscaler, which may touch a single pod too."""
+    """Build a Deployment with far too small requests, and a VPA that may update even a single replica."""
     made = deployment(name, *command, replicas=replicas)
     made["spec"]["template"]["spec"]["containers"][0]["resources"] = {
         "requests": {"cpu": "10m", "memory": "10Mi"},
@@ -302,7 +302,7 @@ def pods_of(cluster: Cluster, name: str) -> dict[str, dict]:
 
 
 def test_vpa_recreates_pods_according_to_update_mode(space: Cluster) -> None:
-    """In mode Recreate by eviction; in mode Initial when somebody else deletes them; in mode Off never."""
+    """Mode Recreate evicts pods, Initial updates them only when they are recreated, and Off never does."""
     # These have their recommendation before the others can be evicted.
     space.apply(*thin("off", "Off", *SLEEP), *thin("initial", "Initial", *SLEEP))
     before = {}
@@ -341,7 +341,7 @@ def test_vpa_recreates_pods_according_to_update_mode(space: Cluster) -> None:
 
 
 def test_vpa_reports_that_its_admission_webhook_is_down(space: Cluster) -> None:
-    """The webhook's word for being there is a Lease, which it renews each ten seconds."""
+    """The webhook signals that it is alive by renewing a Lease every ten seconds."""
     wish = thin("held", "Recreate")[1]
     wish["spec"]["targetRef"]["name"] = "thin"
     space.apply(wish)

@@ -1,6 +1,6 @@
-"""The chain that `make spike` shows: load, more pods, a further node, spread traffic, and all the way back.
-
-One of its three ways; tests/unit/tests/spike has what they share, test_autoscaling the queue's scaler.
+"""Test the `make spike` scenario: load adds pods and a node, traffic spreads, and everything scales back down.
+This covers one of its three modes. tests/unit/tests/spike covers the shared code, and test_autoscaling the queue
+scaler.
 """
 
 from __future__ import annotations

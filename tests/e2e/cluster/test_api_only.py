@@ -1,4 +1,4 @@
-"""`argosy up --api-only`, typed by a user who is not root: a user namespace in which nobody is."""
+"""Test `argosy up --api-only` as a non-root user, simulated with a user namespace."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ class User:
 
 @pytest.fixture
 def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[User]:
-    """With a home of its own, so that what a failed test leaves fails no other."""
+    """Yield a user with a fresh home directory, so that a failed test's leftovers affect no other test."""
     found = User(tmp_path_factory.mktemp("home"))
     try:
         yield found

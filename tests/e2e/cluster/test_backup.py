@@ -62,12 +62,12 @@ def saved(cluster_kubectl: str) -> Iterator[Cluster]:
 
 
 def another(cluster: Cluster) -> Cluster:
-    """Not there yet."""
+    """Return a handle for a second cluster that does not exist yet."""
     return Cluster(f"{cluster.name}-2", cluster.kubeconfig.with_name("another"), cluster.kubectl_binary)
 
 
 def log(cluster: Cluster) -> str:
-    """What each start of the pod wrote to its volume, once it runs here."""
+    """Wait until the pod runs, and return what each of its starts wrote to its volume."""
     found: list[str] = []
 
     def runs() -> bool:

@@ -1,4 +1,4 @@
-"""Certificates that are good for seconds: a cluster outlives them, and none of its processes is started again."""
+"""Test that a cluster renews certificates that are valid for only seconds, without restarting any process."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ LIFE_S = 20.0
 
 
 def certificates(cluster: Cluster) -> list[Path]:
-    """All that are renewed."""
+    """Return the paths of all certificates that are renewed, which excludes CAs."""
     found = Path(Layout(cluster.name).state).rglob("pki/*.crt")
     return [path for path in found if not path.name.endswith("ca.crt")]
 

@@ -1,6 +1,5 @@
-"""The GitHub Action and the GitLab component, run as their runners do, and what a job that came from kind then types.
-
-Argosy is not installed anew: nothing is fetched in tests.
+"""Test the GitHub Action and the GitLab component as their runners run them, with commands typical of kind jobs.
+Argosy is not reinstalled, because tests download nothing.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from tests.action_runner import Job
 from tests.root import ROOT
 
 NAME = f"test-{os.getpid()}-python-3.11-".ljust(MAX_CLUSTER_NAME, "x")
-"""As a job of a matrix has it."""
+"""A name of the maximum length, like that of a matrix job."""
 NODE = f"{NAME}-control-plane"
 WRITER = """
 apiVersion: v1
@@ -109,7 +108,7 @@ def test_internal_kubeconfig_is_exported_and_works(job: Job) -> None:
 
 
 def test_a_failed_job_has_the_logs_and_leaves_nothing(job: Job) -> None:
-    """The last of the job."""
+    """This test must run last, because it ends the shared job."""
     done = job.action("post", "failure")
     assert done.returncode == 0, done.stdout
     for title in ("status.txt", "objects/events", f"processes/{NODE}/agent.log"):
@@ -119,7 +118,7 @@ def test_a_failed_job_has_the_logs_and_leaves_nothing(job: Job) -> None:
 
 
 def component(**inputs: str) -> dict:
-    """Its job, as GitLab fills it in: within the texts of the parsed file."""
+    """Return the GitLab component's job, with inputs interpolated into the parsed strings as GitLab does."""
     header, body = yaml.safe_load_all((ROOT / "templates" / "cluster.yml").read_text(encoding="utf-8"))
     values = {name: item["default"] for name, item in header["spec"]["inputs"].items()} | inputs
     assert "$[[" not in str([item[key] for item in body.values() for key in ("before_script", "after_script")])

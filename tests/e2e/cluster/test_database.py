@@ -20,7 +20,7 @@ pytestmark = pytest.mark.soak
 EXAMPLE = ROOT / "deploy" / "examples" / "postgres.yaml"
 IMAGE = ("debian-postgres:1", "postgresql", "--user", "postgres", "--writable", "/var/run/postgresql", "--load")
 FLAGS = {"plain": (), "segments": ("--segments", "2"), "ipv6": ("--ip-family", "ipv6")}
-"""Of `argosy up`, by the name of the case."""
+"""The `argosy up` flags for each test case."""
 PATIENCE_S = 240
 BOOKS = (
     "select (select sum(abalance) from pgbench_accounts) = (select sum(delta) from pgbench_history), "
@@ -49,7 +49,7 @@ def test_postgres_volume_survives_a_crash_and_is_expanded_and_cloned(own_cluster
 
 
 def life_of_a_database(cluster: Cluster, power_cycle: Callable[[str], None]) -> None:
-    """`power_cycle` crashes the node of that name, and starts it again."""
+    """Crash, expand, snapshot and clone a database. `power_cycle` crashes and restarts the named node."""
     begin(cluster, "postgres")
     in_database(cluster, "postgres", "pgbench -i -q && pgbench -n -t 20")
     assert transactions(cluster, "postgres") == 20
@@ -83,7 +83,7 @@ def life_of_a_database(cluster: Cluster, power_cycle: Callable[[str], None]) -> 
 
 
 def begin(cluster: Cluster, name: str, source: dict | None = None) -> None:
-    """The example, under this name."""
+    """Deploy the PostgreSQL example under `name` and wait until it is ready."""
     text = EXAMPLE.read_text(encoding="utf-8").replace("{app: postgres}", f"{{app: {name}}}")
     secret, service, database = yaml.safe_load_all(text)
     service["metadata"]["name"] = database["metadata"]["name"] = database["spec"]["serviceName"] = name
@@ -100,7 +100,7 @@ def in_database(cluster: Cluster, name: str, script: str) -> str:
 
 
 def transactions(cluster: Cluster, name: str) -> int:
-    """How many it has, asked by way of its Service; none is there in part."""
+    """Query the transaction count through the database's Service, and assert that none is partly applied."""
     asking = ("exec", f"{name}-0", "--", "psql", "-h", name, "-Atc", BOOKS)
     answer = cluster.eventually(lambda: cluster.kubectl_result(*asking).stdout, timeout_s=PATIENCE_S)
     agree, count = answer.strip().split("|")

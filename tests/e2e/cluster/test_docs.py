@@ -32,12 +32,12 @@ from tests.pages.reader import environment, type_page
 from tests.root import ROOT
 
 SCALE = ROOT / "docs/guides/testing/scale.md"
-"""Typed on a cluster of its own (`test_scale.py`)."""
+"""This page runs on its own cluster in `test_scale.py`."""
 IPV6 = ROOT / "docs/kubernetes/ipv6.md"
-"""So is this (`test_ipv6.py`)."""
+"""This page runs on its own cluster in `test_ipv6.py`."""
 PAGES = [page for page in all_pages() if page not in (SCALE, IPV6)]
 WITH_FAULTS = ("faults", "tour")
-"""They also need a store of three members."""
+"""These pages also need three etcd members."""
 
 
 @pytest.fixture(scope="module")

@@ -62,7 +62,7 @@ class Etcd:
             self.kill(at)
 
     def keys(self, prefix: str) -> list[str]:
-        """As etcdctl sees them, which waits until etcd answers."""
+        """List the keys under `prefix` with etcdctl, which waits until etcd responds."""
         line = ["etcdctl", "--endpoints", ",".join(self.urls), "--dial-timeout=60s", "--command-timeout=60s"]
         line += ["get", "--prefix", "--keys-only", prefix]
         if self._tls:
@@ -71,7 +71,7 @@ class Etcd:
         return run(line, environment={"ETCDCTL_API": "3"}).stdout.split()
 
     def up_flags(self) -> list[str]:
-        """As `argosy up` has them."""
+        """Return the `argosy up` flags that connect a cluster to this etcd."""
         flags = ["--etcd-servers", ",".join(self.urls)]
         if self._tls:
             files = {"ca": "ca.crt", "certificate": "client.crt", "key": "client.key"}

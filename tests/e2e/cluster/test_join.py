@@ -1,6 +1,5 @@
-"""Several machines: a control plane on one, two others that join it by address and token, and one that leaves.
-
-The second of them is in another segment, behind a router that knows no pods.
+"""Test a cluster of several machines: one control plane, and two nodes that join by address and token and leave.
+The second node is in another subnet, behind a router that has no routes to pods.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ SERVER, FIRST, SECOND = 1, 2, 3
 
 @dataclass
 class Site:
-    """The machines, a kubectl on the first, and their cluster."""
+    """The test machines and their cluster, with kubectl running on the first machine."""
 
     machines: dict[int, Machine]
     token: str = ""
@@ -48,7 +47,7 @@ class Site:
 
     @functools.cached_property
     def cluster(self) -> Cluster:
-        """Asks the API server through its socket, which is on the disk that the machines share."""
+        """Return a cluster handle that uses the API server's Unix socket on the machines' shared disk."""
         return Cluster(self.server.name, self.server.kubeconfig, clients.newest())
 
     def kubectl(self, *arguments: str, check: bool = True) -> str:
@@ -92,7 +91,7 @@ def node_names(site: Site) -> set[str]:
 
 
 def answers(ask: list[str], machine: Machine) -> set[str]:
-    """Who answers some requests."""
+    """Run a request command 30 times on a machine and return the distinct responses."""
     script = f"for i in $(seq 30); do {' '.join(ask)}; done"
     return set(machine.run("sh", "-c", script).stdout.split())
 
@@ -134,7 +133,7 @@ def test_a_service_answers_from_every_pod_and_node_by_address_and_by_name(joined
 
 
 def test_dns_network_policy_works_when_dns_uses_another_port(joined: Site, web: list[dict]) -> None:
-    """It listens on 10053 of the server, which is what policies see behind the Service."""
+    """DNS listens on the server's port 10053, which is the port that policies see behind the Service."""
     kube_system = {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}}
     peer = {"namespaceSelector": kube_system, "podSelector": {"matchLabels": {"k8s-app": "kube-dns"}}}
     ports = [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}]
@@ -216,7 +215,7 @@ def test_host_port_is_mapped(joined: Site, web: list[dict]) -> None:
 
 
 def test_host_path_volumes_see_the_real_host(joined: Site, tmp_path: Path) -> None:
-    """Journal collectors read its /var and /run, kured and Longhorn enter its processes; `hostPath` is its folder."""
+    """Log collectors need the host's /var and /run, and kured and Longhorn need its processes."""
     marks = [Path(folder, f"argosy-{tmp_path.name}") for folder in ("/var/tmp", "/run", "/srv")]
     script = f"""
         tr '\\0' ' ' </proc/{os.getpid()}/cmdline >/dev/null && echo process
@@ -362,7 +361,7 @@ def test_a_node_that_loses_its_power_comes_back(joined: Site, web: list[dict]) -
 
 
 def test_stopping_a_machine_shuts_its_node_down_gracefully(joined: Site, web: list[dict]) -> None:
-    """As before a reboot: the cluster goes on without it, and need not wait to notice."""
+    """The node reports its shutdown, as before a reboot, so the cluster need not wait to detect it."""
     machine, cluster = joined.machines[SECOND], joined.cluster
     machine.argosy("stop")
     node = cluster.get("node", "second")
@@ -394,7 +393,7 @@ def test_a_machine_leaves_and_nothing_of_the_node_is_left(joined: Site, web: lis
 
 @pytest.mark.soak
 def test_machine_rejoins_under_the_same_node_name(joined: Site) -> None:
-    """Its Node object may still say Ready: it is the machine's own, by its address."""
+    """The old Node object may still be Ready; its address shows that it belongs to this machine."""
     machine = joined.machines[SECOND]
     machine.argosy("down")
     token = joined.server.argosy("token", "create").split()[-1]

@@ -1,4 +1,4 @@
-"""Several machines with IPv6: beside IPv4, and without any."""
+"""Test dual-stack and IPv6-only clusters of several machines."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def state(machine: Machine) -> tuple[object, ...]:
 
 
 def check_traffic(server: Machine, families: list[str]) -> None:
-    """Between the pods of two nodes, through a Service, by name, and from the API server."""
+    """Check traffic between pods on two nodes, through a Service, by DNS name, and from the API server."""
     cluster = planes.cluster_of(server)
     workload, service = deployment("web")
     cluster.apply(workload, {**service, "spec": {**service["spec"], "ipFamilyPolicy": "PreferDualStack"}})

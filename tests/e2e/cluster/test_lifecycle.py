@@ -1,4 +1,4 @@
-"""Up and down over whatever a machine may be left with, several clusters side by side, and what cannot start."""
+"""Test `argosy up` and `down` with leftover state, with several clusters at once, and when startup fails."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ MINE = {
 
 @contextlib.contextmanager
 def absent(folder: Path, kubectl: str, count: int) -> Iterator[list[Cluster]]:
-    """Clusters that are not there yet, with a kubeconfig that already has another context; all go at the end."""
+    """Yield unstarted clusters whose kubeconfig already has another context, and remove them afterwards."""
     if os.geteuid() != 0:
         pytest.skip("a real cluster needs root")
     kubeconfig = folder / "kube" / "config"
@@ -58,14 +58,14 @@ def absent(folder: Path, kubectl: str, count: int) -> Iterator[list[Cluster]]:
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory, cluster_kubectl: str) -> Iterator[list[Cluster]]:
-    """For the tests that follow two clusters through their lives, in the order in which they stand here."""
+    """Yield two clusters that the tests in this file share, in file order."""
     with absent(tmp_path_factory.mktemp("pair"), cluster_kubectl, 2) as found:
         yield found
 
 
 @pytest.fixture
 def kept(pair: list[Cluster]) -> Cluster:
-    """The second of them, up: as the test before left it, or started for this one where that left none."""
+    """Return the second shared cluster, starting it if the previous test did not leave it running."""
     cluster = pair[1]
     try:
         cluster.processes()
@@ -78,7 +78,7 @@ def kept(pair: list[Cluster]) -> Cluster:
 
 @pytest.fixture
 def one(tmp_path: Path, cluster_kubectl: str) -> Iterator[Cluster]:
-    """One that a single test tries to start."""
+    """Yield an unstarted cluster for a single test."""
     with absent(tmp_path, cluster_kubectl, 1) as (found,):
         yield found
 
@@ -88,7 +88,7 @@ def contexts(cluster: Cluster) -> list[str]:
 
 
 def works(cluster: Cluster) -> None:
-    """The node is Ready, the machine reaches it, and what was written is there."""
+    """Assert that the node is Ready and reachable, and that the marker ConfigMap exists."""
     cluster.wait("node/node-1", "condition=Ready")
     assert netns.accepts("", lan.address(cluster, "10.77.3.1"), AGENT_PORT)
     context = f"--context=argosy-{cluster.name}"
@@ -101,7 +101,7 @@ def up_and_keep(cluster: Cluster) -> None:
 
 
 def interrupt_up(cluster: Cluster, sign: str) -> None:
-    """Kill the command as soon as the namespace of `sign` is there; what it had started goes on."""
+    """Kill `argosy up` once the network namespace of `sign` exists, leaving its child processes running."""
     line = [sys.executable, "-m", "argosy.cli", "up", "--name", cluster.name, *SMALL]
     crashing = subprocess.Popen(
         line, env={**os.environ, "KUBECONFIG": str(cluster.kubeconfig)}, stdout=subprocess.DEVNULL
@@ -112,7 +112,7 @@ def interrupt_up(cluster: Cluster, sign: str) -> None:
 
 
 def kill_everything(cluster: Cluster) -> None:
-    """As when the power goes, but namespaces and groups stay."""
+    """Kill all of a cluster's processes as in a power loss, but keep its namespaces and cgroups."""
 
     def dead() -> bool:
         left = host.processes(cluster.name)
@@ -151,7 +151,7 @@ def test_up_after_an_interrupted_up_with_no_surviving_process(one: Cluster) -> N
 
 
 def test_two_clusters_run_side_by_side_after_an_interrupted_up(pair: list[Cluster]) -> None:
-    """What it had started still runs."""
+    """The processes that the interrupted command started are still running."""
     network = host.network()
     first, second = pair
     interrupt_up(first, "etcd-1")
@@ -177,7 +177,7 @@ def test_two_clusters_run_side_by_side_after_an_interrupted_up(pair: list[Cluste
 
 
 def serve_own_name(cluster: Cluster) -> None:
-    """At the same address as any other cluster's."""
+    """Serve the cluster's name from a Service that has the same IP in every cluster."""
     web = sleeper("web", "busybox:1.35")
     web["metadata"]["labels"] = {"app": "web"}
     web["spec"]["containers"][0]["command"] = [
@@ -196,7 +196,7 @@ def serve_own_name(cluster: Cluster) -> None:
 
 
 def answers(cluster: Cluster) -> bool:
-    """Whether the service is the cluster's own, as one of its nodes sees it, and the machine."""
+    """Return whether the Service responds with this cluster's name, both from a node and from the host."""
     ask = [sys.executable, str(Path(__file__).parents[1] / "ask.py")]
     inside = run(in_node(cluster, "node-1", *ask, "http://10.96.7.7/", "1"), check=False)
     outside = run([*ask, f"http://{lan.address(cluster, '10.77.3.1')}:30077/", "1"], check=False)
@@ -257,7 +257,7 @@ def test_unrecorded_leftovers_are_tolerated_and_removed(kept: Cluster) -> None:
 
 
 def refused(cluster: Cluster, *command: str, path: str = "") -> str:
-    """Run `argosy up` that must fail and change nothing; gives what it said."""
+    """Run `argosy up`, assert that it fails and changes nothing, and return its stderr."""
     network, kubeconfig = host.network(), cluster.kubeconfig.read_text()
     line = [*command, sys.executable, "-m", "argosy.cli", "up", "--name", cluster.name, *SMALL]
     environment = {"KUBECONFIG": str(cluster.kubeconfig), "PATH": path or os.environ["PATH"]}
@@ -297,7 +297,7 @@ def test_up_rejects_a_port_in_use(one: Cluster) -> None:
 def complaint(
     one: Cluster, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> Callable[..., str]:
-    """What a command says that must fail. It runs in this process: to start one takes longer than all it does."""
+    """Return a function that runs a failing command in this process, for speed, and returns its stderr."""
 
     def say(command: str, *arguments: str) -> str:
         # Those that the command sets are as before afterwards.
@@ -344,7 +344,7 @@ def test_up_rejects_invalid_flags(
 
 @pytest.mark.soak
 def test_up_names_the_process_that_failed_to_start(one: Cluster) -> None:
-    """All others are well without it; the cluster is not up, and says why."""
+    """`up` fails and reports the cause even though all other processes are healthy."""
     said = one.argosy("up", *NODELESS, "--flag", "metrics:--ca=/nowhere/ca.crt", check=False)
     assert "metrics-1 is not running (code 1)" in said
     assert "/nowhere/ca.crt" in said

@@ -1,4 +1,4 @@
-"""Registries on this machine's loopback, on a cluster without an uplink: its own, and those of kind's files."""
+"""Test loopback registries on a cluster without an uplink: the built-in one, and those in a kind config."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def small(cluster_kubectl: str, ports: Ports, tmp_path_factory: pytest.TempPathF
 
 @pytest.fixture
 def serve(small: Cluster, tmp_path: Path) -> Iterator[Callable[..., None]]:
-    """Starts a registry on a loopback, whose `app:1` has this word."""
+    """Yield a function that starts a loopback registry whose `app:1` image contains the given marker."""
     started: list[Registry] = []
 
     def start(port: int, word: str, *, private: bool = False, namespace: str = MACHINE) -> None:
@@ -88,7 +88,7 @@ def pod(cluster: Cluster, reference: str, policy: str = "Always", **spec: Any) -
 
 
 def words(cluster: Cluster, *references: str, **spec: Any) -> list[str]:
-    """What each image has in /word, once it is pulled."""
+    """Pull and run each image, and return the content of its /word file."""
     names = [pod(cluster, reference, **spec) for reference in references]
     for name in names:
         cluster.wait(f"pod/{name}", "condition=Ready")

@@ -102,7 +102,7 @@ class Scraper:
 
 
 def names(text: str) -> set[str]:
-    """The parser adds `_total` to counters that upstream calls otherwise."""
+    """Return the metric names in `text`, also without the `_total` suffix that the parser adds to counters."""
     found = {sample.name for family in text_string_to_metric_families(text) for sample in family.samples}
     return found | {name.removesuffix("_total") for name in found}
 
@@ -129,7 +129,7 @@ def role(space: str) -> list[dict]:
 
 
 def workload(space: str) -> list[dict]:
-    """Has a claim, a limit that it meets, a probe, and a Service."""
+    """Build a Deployment with a PVC, resource limits and a probe, so that all metrics have samples."""
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "10Mi"}}}
     pods = web.deployment(space, replicas=1)
     spec = pods["spec"]["template"]["spec"]

@@ -1,4 +1,4 @@
-"""Nodes come and go at will."""
+"""Test adding, removing and restarting nodes in a running cluster."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def pioneer(space: str) -> dict:
 
 
 def test_node_start_waits_for_a_fresh_ready_status(cluster: Cluster) -> None:
-    """The API holds it for Ready for a while after its crash."""
+    """The Node object still shows Ready for a while after a crash."""
 
     def boot() -> str:
         return cluster.get("node", "node-2")["status"]["nodeInfo"]["bootID"]

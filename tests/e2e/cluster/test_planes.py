@@ -1,4 +1,4 @@
-"""Three control planes behind a virtual IP, and a node: machines die, come back and leave. The tests go in order."""
+"""Test three control planes behind a virtual IP as machines crash, return and leave. The tests run in order."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def states(plane: Machine) -> dict[str, str]:
 
 
 def test_the_first_machine_dies_under_load_and_nothing_is_lost(site: Site) -> None:
-    """It has the address, leads the store and keeps the endpoints."""
+    """The first machine holds the virtual IP, leads etcd and maintains the endpoints."""
     first, second, third = site.planes
     await_served_by(site.planes)
     load = site.load(second)
@@ -147,7 +147,7 @@ def test_partitioned_control_plane_releases_the_virtual_ip(site: Site) -> None:
 
 @pytest.mark.soak
 def test_rolling_restart_of_control_planes_loses_nothing(site: Site) -> None:
-    """As for an upgrade."""
+    """This is the procedure for an upgrade."""
     load = site.load(site.planes[0])
     with load.running():
         for item in site.planes:

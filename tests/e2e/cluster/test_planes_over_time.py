@@ -1,4 +1,4 @@
-"""What becomes of a cluster of several machines over the years: it grows, is lost and restored, and is upgraded."""
+"""Test scaling out, restoring and upgrading a cluster of several machines."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def machines(tmp_path: Path) -> Iterator[list[Machine]]:
 
 
 def lose(machine: Machine) -> None:
-    """With its disk; another with its address is there."""
+    """Simulate replacing a machine with an empty one that has the same address."""
     machine.die()
     with netns.within(machine.path):
         cleanup.remove(machine.layout)

@@ -1,4 +1,4 @@
-"""The pytest plugin in a user's project: what a failure says and keeps, and what becomes of the cluster."""
+"""Test the pytest plugin in a user's project: failure reports, saved results and cluster cleanup."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A recording of real nodes has what kubectl showed, the logs of containers that are gone, and what was broken."""
+"""Test that a recording of real nodes holds the objects, the logs of deleted containers, and injected faults."""
 
 from __future__ import annotations
 

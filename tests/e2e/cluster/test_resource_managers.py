@@ -1,4 +1,4 @@
-"""A node with a device plug-in in a pod, exclusive CPUs and pinned memory: what real containers have."""
+"""Test that real containers get devices from a device plugin, exclusive CPUs and pinned memory."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def pinned_status(node: Cluster) -> dict:
 
 
 def pod_resources(node: Cluster) -> dict[str, pb.ContainerResources]:
-    """By gRPC's own library, as its users ask."""
+    """Query the kubelet's PodResources API with grpcio, as real clients do."""
     path = f"/proc/{node.processes()[NODE].pid}/root/var/lib/kubelet/pod-resources/kubelet.sock"
 
     async def ask() -> bytes:
@@ -144,7 +144,7 @@ def test_device_and_cpu_assignments_survive_kubelet_and_node_restarts(node: Clus
 
 @pytest.fixture
 def huge_pages() -> Iterator[None]:
-    """Four more on this machine, for the time of a test."""
+    """Reserve four more huge pages on this machine for the duration of a test."""
     if not POOL.exists():
         pytest.skip("this kernel has no huge pages of 2Mi")
     before = POOL.read_text()

@@ -13,7 +13,7 @@ SOON = [
     *("--flag", "controllers:--node-monitor-grace-period=12"),
     *("--flag", "controllers:--node-monitor-period=2"),
 ]
-"""A node's loss is noticed."""
+"""Flags that make the cluster detect a lost node quickly."""
 
 
 def test_hollow_nodes_are_as_documented(cluster_kubectl: str, tmp_path: Path) -> None:

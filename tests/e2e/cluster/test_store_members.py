@@ -1,4 +1,4 @@
-"""A store grows and shrinks under a cluster that is written to, and a member that lost its disk is replaced."""
+"""Test adding and removing etcd members during writes, and replacing a member that lost its disk."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def one(cluster_kubectl: str) -> Iterator[Cluster]:
 
 
 def members(cluster: Cluster) -> list[str]:
-    """Those that run, and whose data is there."""
+    """Return the running etcd members, and assert that exactly these have data directories."""
     running = [line.split()[0] for line in cluster.argosy("status").splitlines() if line.startswith("etcd-")]
     assert sorted(path.name for path in (cluster.state / "stores").iterdir()) == running
     return running

@@ -1,6 +1,5 @@
-"""A cluster whose state folder an earlier release left starts again, with everything in it.
-
-That of the oldest format; store members open those of every one in tests/unit/etcd/test_member_stored_formats.py.
+"""Test that a cluster starts from an earlier release's state directory and keeps all its data.
+This uses the oldest format. tests/unit/etcd/test_member_stored_formats.py opens etcd data of every format.
 """
 
 from __future__ import annotations
@@ -47,7 +46,7 @@ WITHDRAWN = {(plural, name) for _, _, plural, name, _ in addon_objects.OLDER_MET
 
 
 def withdrawn(path: str, obj: dict) -> bool:
-    """Whether it is the cluster's own, or such a Service's address, and later releases do without."""
+    """Return whether an object is a built-in one that later releases dropped, or the IP address of such a Service."""
     parent = (obj.get("spec") or {}).get("parentRef") or {}
     found = {(path.rpartition("/")[2], obj["metadata"]["name"]), (parent.get("resource"), parent.get("name"))}
     return not found.isdisjoint(WITHDRAWN)
@@ -59,7 +58,7 @@ def by_kubectl(obj: dict) -> bool:
 
 
 def content(obj: dict) -> dict:
-    """All but what the cluster goes on writing."""
+    """Return an object without its metadata and status, which the cluster keeps updating."""
     return {key: value for key, value in obj.items() if key not in ("metadata", "status")}
 
 

@@ -53,13 +53,13 @@ def small(cluster_kubectl: str, configuration: Path) -> Iterator[Cluster]:
 
 
 def report(cluster: Cluster, *before: str) -> tuple[dict, str]:
-    """As `argosy status` shows it, for programs and for people, after other commands."""
+    """Run the `before` commands, then return `argosy status` as parsed JSON and as a table."""
     *_, found, table = in_turn(cluster, *before, "status -o json", "status")
     return json.loads(found.printed), table.printed
 
 
 def line(cluster: Cluster, name: str) -> dict:
-    """One of its lines, asked for without starting the command."""
+    """Return one process's status entry without running the CLI."""
     return next(
         item for item in launch.status(Layout(cluster.name), memory=False)["processes"] if item["name"] == name
     )

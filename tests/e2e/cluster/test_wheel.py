@@ -1,6 +1,5 @@
-"""What users install: built from a checkout in each way that pip knows, and used from a folder outside of it.
-
-Nothing is fetched: an environment gets links to what this one has, the SDK's dependencies only, or the servers' too.
+"""Test the package as users install it: built in each way that pip supports, and used outside the checkout.
+Nothing is downloaded. Test environments get symlinks to this environment's SDK or server dependencies.
 """
 
 from __future__ import annotations
@@ -81,7 +80,7 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def build(source: Path, target: Path, *kinds: str) -> None:
-    """As pip has setuptools do in a folder, where it is."""
+    """Build distributions by calling setuptools in the source directory, as pip does."""
     calls = "".join(f"build_meta.build_{kind}({str(target)!r})\n" for kind in kinds)
     run(["env", "-C", str(source), sys.executable, "-c", f"from setuptools import build_meta\n{calls}"])
 
@@ -109,7 +108,7 @@ def pip(*arguments: str) -> None:
 
 
 def needed(extras: Sequence[str]) -> Iterator[str]:
-    """The distributions that Argosy asks for, and what those ask for."""
+    """Yield the names of Argosy's direct and transitive dependencies."""
     seen, waiting = set(), [("argosy", extra) for extra in extras]
     while waiting:
         name, extra = waiting.pop()
@@ -125,7 +124,7 @@ def needed(extras: Sequence[str]) -> Iterator[str]:
 
 
 def has(name: str) -> bool:
-    """Some are for other systems and versions of Python only."""
+    """Return whether a distribution is installed. Some apply only to other platforms or Python versions."""
     try:
         importlib.metadata.distribution(name)
     except importlib.metadata.PackageNotFoundError:
@@ -134,7 +133,7 @@ def has(name: str) -> bool:
 
 
 def link(environment: Path, extras: Sequence[str]) -> None:
-    """Let an environment have what Argosy needs, from here."""
+    """Symlink Argosy's dependencies from this environment into `environment`."""
     (packages,) = environment.glob("lib/python*/site-packages")
     for name in needed(extras):
         distribution = importlib.metadata.distribution(name)

@@ -1,4 +1,4 @@
-"""`argosy why` without root, on an API only: its words, its ways to a cluster, its exit codes."""
+"""Test the output, cluster selection and exit codes of `argosy why` as a non-root user on an API-only cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A cluster for the faults of control planes, single processes, clocks and disks, and one for those of the store."""
+"""Provide two clusters: one for control plane, process, clock and disk faults, and one for etcd faults."""
 
 from __future__ import annotations
 
@@ -42,20 +42,22 @@ MEMBERS = ("etcd-1", "etcd-2", "etcd-3")
 
 
 def recorded(folder: Path, members: Sequence[str]) -> list[str]:
-    """Flags with which every member keeps, in `folder`, a copy of just what it synced; small logs, many snapshots."""
+    """Return flags that make each member copy its fsynced data to `folder`, with small logs and frequent
+    snapshots.
+    """
     flags = [f"{name}:--record-disk={folder / name}" for name in members]
     flags += ["etcd:--segment-bytes=300000", "etcd:--snapshot-bytes=200000", "etcd:--retain-bytes=50000"]
     return [part for flag in flags for part in ("--flag", flag)]
 
 
 def keys(*names: str) -> dict:
-    """A provider with keys of these names; the first seals."""
+    """Build an aesgcm provider with the named keys. The first key encrypts."""
     found = [{"name": name, "secret": base64.b64encode(name.encode().ljust(32, b"!")).decode()} for name in names]
     return {"aesgcm": {"keys": found}}
 
 
 def encryption(*providers: dict) -> str:
-    """A configuration by which the first of them seals Secrets, and all open them."""
+    """Build an EncryptionConfiguration for Secrets. The first provider encrypts, and all can decrypt."""
     rule = {"resources": ["secrets"], "providers": [*providers, {"identity": {}}]}
     return json.dumps(
         {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": [rule]}
@@ -64,13 +66,13 @@ def encryption(*providers: dict) -> str:
 
 @pytest.fixture(scope="session")
 def shadows(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Where the members of `three` record."""
+    """Return the directory where the etcd members of the `three` cluster copy their fsynced data."""
     return tmp_path_factory.mktemp("shadows")
 
 
 @pytest.fixture(scope="session")
 def encryption_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The configuration that `three` goes by, also when it changes."""
+    """Return the encryption configuration file of the `three` cluster, which reloads it on change."""
     path = tmp_path_factory.mktemp("encryption") / "encryption.yaml"
     path.write_text(encryption(keys("one")))
     return path
@@ -78,7 +80,7 @@ def encryption_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 def three(shadows: Path, encryption_file: Path, cluster_kubectl: str) -> Iterator[Cluster]:
-    """Three store members that record what they sync, below an API server that seals Secrets; no nodes."""
+    """Yield a cluster with no nodes, encrypted Secrets, and three etcd members that record their fsynced data."""
     flags = [
         *recorded(shadows, MEMBERS),
         *("--flag", f"apiserver:--encryption-provider-config={encryption_file}"),

@@ -1,4 +1,4 @@
-"""Two API servers, controller managers and schedulers: either group may die, and nobody above notices."""
+"""Test that clients are unaffected when either of two control planes is killed."""
 
 from __future__ import annotations
 
@@ -112,6 +112,6 @@ def test_either_control_plane_can_die_during_writes_and_a_rollout(pair: Cluster)
 
 
 def watch_sees(cluster: Cluster, name: str) -> None:
-    """A service account's token is made by controllers that watch through a living server: so do they all."""
+    """Check that controllers still watch a live API server, by waiting for a new namespace's service account."""
     cluster.kubectl("create", "namespace", name)
     cluster.eventually(lambda: json.dumps(cluster.get("serviceaccount", "default", "-n", name)))

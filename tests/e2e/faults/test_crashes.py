@@ -1,4 +1,4 @@
-"""Things die: processes under load, the supervisor, a node. Runs after the other end-to-end tests."""
+"""Test crashes of processes under load, of the supervisor and of a node. Runs after the other end-to-end tests."""
 
 from __future__ import annotations
 
@@ -18,7 +18,9 @@ WRITE_PAUSE_S = 0.05
 
 @contextmanager
 def writes(cluster: Cluster, name: str) -> Iterator[list[int]]:
-    """ConfigMap keys written one after the other; gives the numbers that were acknowledged so far."""
+    """Write ConfigMap keys in the background, yield the acknowledged numbers, and finally assert that none was
+    lost.
+    """
     acknowledged: list[int] = []
     stop = threading.Event()
     cluster.kubectl("create", "configmap", name)

@@ -1,6 +1,5 @@
-"""What clients see while a store's members are harmed and exchanged: one order of all writes, every event once.
-
-Real processes, in namespaces of their own and without a cluster around them: see `tests.history`.
+"""Test that clients see one order of writes, and each event once, while etcd members fail and are replaced.
+The members are real processes in their own namespaces, without a cluster; see `tests.history`.
 """
 
 from __future__ import annotations

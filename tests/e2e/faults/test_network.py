@@ -52,7 +52,7 @@ def test_partitioning_the_etcd_leader_loses_no_writes(cluster: Cluster, one_way:
 
 @scene("cluster.ask")
 async def test_watches_go_on_when_a_member_of_the_store_is_cut_off(client: Client, *, cluster: Cluster) -> None:
-    """Whichever it is that the API server watches; nobody reads meanwhile, which would make it look for another."""
+    """Each member is cut off in turn. There are no reads, since a read would make the API server switch members."""
     maps = client.resource("", "v1", "configmaps")
     events = maps.watch(namespace="default", resource_version="0")
     for member in MEMBERS:
@@ -68,7 +68,7 @@ async def test_watches_go_on_when_a_member_of_the_store_is_cut_off(client: Clien
 
 
 def leader_of(cluster: Cluster, members: list[str]) -> str:
-    """Which of them believes to lead; the one that is cut off may do so too."""
+    """Return the one of `members` that claims to lead. A partitioned member outside the list may claim so too."""
     found = set()
     for item in json.loads(etcdctl(cluster, "endpoint", "status", "-w", "json")):
         name = "etcd-" + item["Endpoint"].removesuffix(":2379").rpartition(".")[2]
@@ -87,7 +87,7 @@ def same_history(cluster: Cluster) -> bool:
 
 
 def template(app: str) -> dict[str, Any]:
-    """A pod per node, as far as nodes take them."""
+    """Build a pod template that spreads pods one per node where possible."""
     spread = {
         "maxSkew": 1,
         "topologyKey": "kubernetes.io/hostname",

@@ -1,4 +1,4 @@
-"""The page on real clusters and their recordings, from start to end, at both widths."""
+"""Test the web UI end to end on real clusters and their recordings, at both screen widths."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ OPERATORS = {
         "403",
     ),
 }
-"""Each with the likely cause, the object that it leads to, and what is seen there."""
+"""For each faulty operator: the likely cause, the object it links to, and the text shown there."""
 
 
 @pytest.fixture(scope="module")

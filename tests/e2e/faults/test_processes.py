@@ -1,4 +1,4 @@
-"""Leaders that lose time, clocks that are wrong and disks that are full; and that faults go with their cluster."""
+"""Test paused leaders, clock skew and full disks, and that deleting a cluster removes its faults."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ def test_clock_skew_affects_timestamps_and_tokens(pair: Cluster) -> None:
 
 
 def issued(cluster: Cluster) -> str:
-    """A token for ten minutes, asked for as any kubectl can."""
+    """Request a ten-minute service account token in a way that every kubectl version supports."""
     wanted = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {"expirationSeconds": 600}}
     path = "/api/v1/namespaces/default/serviceaccounts/default/token"
     return json.loads(cluster.kubectl("create", "--raw", path, "-f", "-", stdin=json.dumps(wanted)))["status"][
@@ -100,7 +100,7 @@ def issued(cluster: Cluster) -> str:
 
 
 def knows(cluster: Cluster, token: str) -> bool:
-    """Whether the API server takes a token for whose it is."""
+    """Return whether the API server authenticates a token as the default service account."""
     server = yaml.safe_load(cluster.kubeconfig.read_text())["clusters"][0]["cluster"]["server"]
     line = ["--server", server, "--certificate-authority", str(cluster.state / "pki" / "ca.crt"), "--token", token]
     command = ["create", "--raw", "/apis/authentication.k8s.io/v1/selfsubjectreviews", "-f", "-"]

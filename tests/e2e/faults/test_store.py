@@ -57,7 +57,7 @@ def leader(cluster: Cluster) -> str:
 
 
 def log(cluster: Cluster, name: str) -> str:
-    """What `argosy logs` shows, too."""
+    """Return a process's log, as `argosy logs` shows it."""
     return "".join(path.read_text(errors="replace") for path in Path(Layout(cluster.name).logs).glob(f"{name}.*"))
 
 
@@ -152,7 +152,7 @@ def test_a_corrupted_record_keeps_one_member_away_and_the_others_serve(three: Cl
 
 @pytest.mark.soak
 def test_member_cannot_rejoin_with_an_empty_data_directory(three: Cluster, tmp_path: Path) -> None:
-    """What only this member and one that is away had acknowledged would be missing."""
+    """Rejoining would lose writes acknowledged only by this member and an unavailable one."""
     three.eventually(lambda: healthy(three, *MEMBERS))
     data, aside = three.state / "stores" / "etcd-2", tmp_path / "etcd-2"
     with three.unsupervised() as before:

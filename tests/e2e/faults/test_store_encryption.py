@@ -1,4 +1,4 @@
-"""Secrets in a real store's files, sealed by keys that are rotated, and by a vault that comes and goes."""
+"""Test encryption of Secrets at rest in real etcd files, with key rotation and KMS outages."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def test_secrets_are_encrypted_at_rest_across_key_rotation(three: Cluster, encry
 
 @contextmanager
 def plugin(socket: Path) -> Iterator[None]:
-    """The vault's plug-in, as a process of its own until the end of the block; then nothing answers."""
+    """Run the KMS plugin in a separate process for the duration of the block."""
     command = [
         sys.executable,
         "-m",
@@ -110,7 +110,7 @@ def plugin(socket: Path) -> Iterator[None]:
 
 
 def unwell(cluster: Cluster) -> bool:
-    """Whether the API server says that it misses its vault."""
+    """Return whether the API server's kms-providers readiness check fails."""
     done = cluster.kubectl_result("get", "--raw", "/readyz?verbose")
     return "[-]kms-providers failed" in done.stdout + done.stderr
 

@@ -1,5 +1,6 @@
-"""A cluster of kind's commonest file, with ports 80 and 443 of its node on this machine: first with a controller of
-one's own there, then with the ingress that a running cluster is given."""
+"""Test a typical kind config that publishes ports 80 and 443, with a user's ingress controller and then the
+add-on.
+"""
 
 from __future__ import annotations
 
@@ -77,7 +78,7 @@ def small(cluster_kubectl: str, ports: list[int], tmp_path_factory: pytest.TempP
 
 
 def answers(cluster: Cluster, who: str, url: str) -> None:
-    """Who answers for the host in the end."""
+    """Wait until a request for the host web.test is served by `who`."""
     asked = ["curl", "-s", "-m", "5", "-H", "Host: web.test", url]
     cluster.eventually(lambda: run(asked, check=False).stdout.strip().partition("-")[0], equals=who, what=url)
 

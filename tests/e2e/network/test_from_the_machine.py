@@ -50,7 +50,7 @@ def space(cluster: Cluster, published: tuple[int, int]) -> Iterator[str]:
 
 
 def answers(cluster: Cluster, url: str) -> None:
-    """A pod, in time."""
+    """Wait until a web pod responds at `url`."""
     cluster.eventually(
         lambda: run(["curl", "-s", "-f", "-m", "2", url], check=False).stdout.startswith("web-"), what=url
     )

@@ -1,4 +1,4 @@
-"""Ingress with real traffic: who answers for which host and path, classes, TLS, and reloads that cut nothing off."""
+"""Test Ingress with real traffic: host and path routing, classes, TLS, and reloads that drop no connections."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Site:
     def ingress(
         self, name: str, *hosts: tuple[str, list[dict]], asks: dict[str, str] | None = None, **spec: object
     ) -> None:
-        """Apply one whose paths are all asked for as `/`, unless `asks` (annotations) says otherwise."""
+        """Apply an Ingress that rewrites all paths to `/`, unless the annotations in `asks` override that."""
         rules = [{**({"host": host} if host else {}), "http": {"paths": paths}} for host, paths in hosts]
         given = {"rewrite-target": "/"} | (asks or {})
         annotations = {f"nginx.ingress.kubernetes.io/{key}": value for key, value in given.items()}
@@ -56,13 +56,13 @@ class Site:
         return {pod["metadata"]["name"] for pod in self.cluster.get("pods", "-n", self.space)["items"]}
 
     def ask(self, url: str, *more: str) -> str:
-        """Who answers: `web` for a pod of it, `other`, or what nginx says."""
+        """Request a URL and return `web` for a web pod, `other`, or nginx's status code and redirect."""
         shown = ("-s", "-m", "5", "--connect-to", f"::{self.edge}:", "-w", "\n%{http_code} %{redirect_url}")
         body, _, status = web.on_lan(self.cluster, "curl", *shown, *more, url).strip().rpartition("\n")
         return ("web" if body.strip() in self.pods() else body.strip()) if status == "200" else status
 
     def serves(self, answers: dict[str, str], *more: str) -> None:
-        """All of them at once: while nginx reloads, both configurations answer."""
+        """Wait until all URLs respond as expected together, since old and new configurations overlap in a reload."""
         self.cluster.eventually(lambda: {url: self.ask(url, *more) for url in answers}, equals=answers)
 
 
@@ -190,7 +190,7 @@ def test_rewrite_and_basic_auth_annotations(site: Site) -> None:
 
 
 def test_reloads_under_load_drop_nothing(site: Site, load) -> None:
-    """Who asks for no host that is known gets `web`: only the new configuration has `other` for the new ones."""
+    """Unknown hosts go to `web`; only the new configuration routes the new hosts to `other`."""
     site.ingress("all", ("", [path()]))
     site.serves({"http://h0.test/": "web"})
     before = site.pods()
@@ -209,7 +209,7 @@ def test_reloads_under_load_drop_nothing(site: Site, load) -> None:
 
 
 def test_a_websocket_lives_through_a_reload(site: Site) -> None:
-    """By the port of this machine that the ingress has."""
+    """The client connects through the ingress's published host port."""
     site.ingress("echo", ("echo.test", [path(service="echo"), path("/ready", "other")]))
     site.serves({"http://echo.test/ready": "other"})
     port = configuration.current(Layout(site.cluster.name)).ingress_port

@@ -1,6 +1,5 @@
-"""Clusters with IPv6, with real traffic in each of their families.
-
-`make test` has the one that asks most: both families with IPv6 first, so that the control plane speaks that.
+"""Test IPv6 and dual-stack clusters with real traffic in each IP family.
+`make test` runs only the most demanding case: dual-stack with IPv6 first, so that the control plane uses IPv6.
 """
 
 from __future__ import annotations
@@ -58,7 +57,7 @@ class Site:
         return self.cluster.eventually(given)
 
     def ask(self, pod: str, *hosts: str) -> list[str]:
-        """What each answers that pod, all at once; `-` for silence."""
+        """Request all hosts concurrently from a pod and return their responses, with `-` for no response."""
         asking = "".join(f"(timeout 2 wget -qO- http://{host}/ || echo -) >/{at} & " for at, host in enumerate(hosts))
         files = " ".join(f"/{at}" for at in range(len(hosts)))
         return self.cluster.exec(pod, "sh", "-c", f"exec 2>/dev/null; {asking} wait; cat {files}").split()
@@ -67,7 +66,7 @@ class Site:
         self.cluster.eventually(lambda: self.ask(pod, *hosts), equals=[answer] * len(hosts), what=" ".join(hosts))
 
     def answers_here(self, hosts: list[str], answer: str, *flags: str) -> None:
-        """On the machine itself."""
+        """Wait until each host returns `answer` to a request from the test machine."""
         for host in hosts:
             line = ["curl", "-sfg", "--noproxy", "*", "-m", "1", *flags, f"http://{host}/"]
             self.cluster.eventually(lambda line=line: run(line, check=False).stdout.strip(), equals=answer, what=host)

@@ -49,7 +49,7 @@ def test_a_load_balancer_answers_outside_and_moves_when_its_node_hangs(cluster: 
 
 @pytest.mark.soak
 def test_external_cloud_controller_can_implement_load_balancers(cluster_kubectl: str) -> None:
-    """The test plays the cloud: it asks the node as a load balancer would, and writes finalizer and status."""
+    """The test acts as the cloud controller: it probes the node and writes the finalizer and status."""
     cluster = Cluster.start(nodes=1, stores=1, kubectl=cluster_kubectl)
     try:
         balanced = web.service("default", type="LoadBalancer", externalTrafficPolicy="Local")

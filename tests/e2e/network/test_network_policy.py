@@ -50,7 +50,7 @@ def test_policies_are_enforced_on_one_node_and_across_nodes(cluster: Cluster) ->
         where = {"near": space, "far": space, "server": space, "stranger": other}
 
         def reach(address: str, *clients: str) -> dict[str, bool]:
-            """Which of them get an answer; all ask at once, as whoever is kept out waits for it."""
+            """Return which clients reach `address`. They run concurrently, since blocked ones wait for a timeout."""
             wget = ("timeout", "1", "wget", "-q", "-O", "-", f"http://{address}/")
 
             async def ask(api: Client) -> dict[str, bool]:
@@ -60,7 +60,7 @@ def test_policies_are_enforced_on_one_node_and_across_nodes(cluster: Cluster) ->
             return cluster.ask(ask)
 
         def may(port: int = 8080, **clients: bool) -> None:
-            """Traffic to the server is as said, as soon as the nodes know."""
+            """Wait until each client's access to the server is as expected."""
             address = f"{addresses['server']}:{port}"
             cluster.eventually(lambda: reach(address, *clients), equals=clients, what=f"who reaches port {port}")
 

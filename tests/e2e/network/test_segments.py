@@ -1,4 +1,4 @@
-"""Nodes in two segments of one machine: all that reaches pods does so across the router, too."""
+"""Test that all traffic to pods also works across a router when nodes are in two subnets."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def address(cluster: Cluster, name: str) -> str:
 
 
 def on_lan(cluster: Cluster, ipv4: str) -> str:
-    """That address of the LAN, in the cluster's family."""
+    """Translate a LAN IPv4 address to the cluster's IP family."""
     return twin(lan.address(cluster, ipv4), family_of(address(cluster, "web")))
 
 

@@ -1,4 +1,4 @@
-"""Services whose traffic depends on where it comes from, and names that are no addresses, with real pods."""
+"""Test Service traffic policies, external IPs and Service DNS names with real pods."""
 
 from __future__ import annotations
 
@@ -133,7 +133,7 @@ chmod +x /www/cgi-bin/peer
 "$PYTHON" -c "$ANSWER_UDP" &
 exec httpd -f -p 8080 -h /www
 """
-"""By TCP a pod tells its name and whom it takes the client for, by UDP its name."""
+"""Over TCP a pod returns its name and the client's address; over UDP, only its name."""
 ANSWER_UDP = """
 import socket
 server = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -154,7 +154,7 @@ for port in ports:
 """
 PYTHON = os.path.realpath(sys.executable)
 MACHINES = tuple({"/usr", "/lib", "/lib64", os.path.realpath(sys.base_prefix)} - {"/usr/local"})
-"""What of the machine makes its Python run in a pod: the built-in image has nothing that answers by UDP."""
+"""Host directories that let a pod run this Python, because the built-in image has no UDP server."""
 HOMES = {"web-a": "node-1", "web-b": "node-1", "web-c": "node-2"}
 PATH = "/cgi-bin/peer"
 REQUESTS = 20
@@ -168,7 +168,7 @@ class Traffic:
     space: str
 
     def serve(self, name: str, **spec: object) -> str:
-        """Make a Service of all servers; gives its address."""
+        """Create a Service for all server pods and return its cluster IP."""
         self.cluster.apply(web.service(self.space, name, **spec))
         address: str = self.cluster.get("service", name, "-n", self.space)["spec"]["clusterIP"]
         return address
@@ -290,7 +290,7 @@ def test_local_external_traffic_keeps_the_clients_address(traffic: Traffic) -> N
     own = route[route.index("src") + 1]
 
     def seen() -> set[tuple[str, str]]:
-        """Who answered, and whom it took for the client."""
+        """Return the responding pods and the client address that each saw."""
         url = f"http://{node}:{port}{PATH}?[1-{REQUESTS}]"
         lines = web.on_lan(cluster, "curl", "-s", "-f", "-m", "20", url).splitlines()
         return {(name, peer.strip("[]").removeprefix("::ffff:")) for name, peer in map(str.split, lines)}

@@ -1,7 +1,6 @@
-"""What a node does with a pod, as a table: the pod, and what its status, its events and its log must say then.
-
-`test_node_behaviours.py` applies all of them at once. Expectations are upstream's: the API's reference, the node
-conformance tests, and what a kubelet writes in events.
+"""A table of kubelet test cases: each has a pod and its expected status, Events and log.
+`test_behaviours.py` applies all of them at once. Expectations come from upstream: the API reference, the node
+conformance tests, and the kubelet's Events.
 """
 
 from __future__ import annotations
@@ -18,17 +17,17 @@ IMAGE = "busybox:1.35"
 class Case:
     name: str
     spec: Json = field(default_factory=dict)
-    """Of the pod, beside its container."""
+    """Pod spec fields other than the main container."""
     container: Json = field(default_factory=dict)
     script: str = "sleep 1000"
     notes: Json = field(default_factory=dict)
     """Annotations."""
     status: Json = field(default_factory=dict)
-    """Fields that the pod's status must have; a text is found within the status' text."""
+    """Fields that the pod's status must have. Strings match as substrings."""
     state: Json = field(default_factory=dict)
-    """Likewise of the (first) container's status."""
+    """Fields that the first container's status must have."""
     init: Json = field(default_factory=dict)
-    """Likewise of the first init container's."""
+    """Fields that the first init container's status must have."""
     events: Sequence[tuple[str, str]] = ()
     """(reason, part of the message) of events that there must be."""
     log: Sequence[str] = ()
@@ -81,12 +80,12 @@ def step(name: str, script: str, **more: Any) -> Json:
 
 
 def probed(kind: str, **probe: Any) -> Json:
-    """A probe that does not take a busy machine for a container that hangs."""
+    """Build a probe with a long timeout, so that a busy machine does not make it fail."""
     return {f"{kind}Probe": {"periodSeconds": 1, "failureThreshold": 1, "timeoutSeconds": 20, **probe}}
 
 
 def ruled(action: str) -> Json:
-    """What happens after exit code 42, whatever the pod's policy."""
+    """Build a container restart rule that takes `action` on exit code 42, regardless of the pod's policy."""
     codes = {"operator": "In", "values": [42]}
     return {"restartPolicy": "Never", "restartPolicyRules": [{"action": action, "exitCodes": codes}]}
 

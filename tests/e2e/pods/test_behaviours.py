@@ -1,4 +1,4 @@
-"""Every case of `node_cases.py` on real nodes: all pods are made at once, each test waits for its own."""
+"""Run every case of `behaviours.py` on real nodes. All pods are created at once, and each test waits for its own."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ LIMIT_S = 90.0
 
 
 class Pods:
-    """What the cluster says of all cases, asked once a round for all tests."""
+    """The pods and Events of all cases, fetched once per poll and shared by all tests."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -50,7 +50,7 @@ def pods(cluster: Cluster) -> Iterator[Pods]:
 
 
 def differs(wanted: Any, found: Any, path: str = "") -> str:
-    """Where `found` lacks what is wanted; empty when it has it all."""
+    """Describe the first place where `found` does not match `wanted`, or return "" if it matches."""
     if isinstance(wanted, dict):
         if not isinstance(found, dict):
             return f"{path} is {found!r}"

@@ -164,7 +164,7 @@ def runs(uid: str) -> bool:
 
 @pytest.mark.parametrize("before", [(), ("--grace-period=100",)])
 def test_force_deleted_pod_is_killed(space: Cluster, before: tuple[str, ...]) -> None:
-    """Though it has much time, is ending already, and does not listen to SIGTERM."""
+    """The pod has a long grace period, may be terminating already, and ignores SIGTERM."""
     name = "stubborn-too" if before else "stubborn"
     space.apply(pod(name, container("main", f"trap '' TERM; {UNTIL_TERM}"), terminationGracePeriodSeconds=100))
     space.wait(f"pod/{name}", "condition=Ready", *SPACE)

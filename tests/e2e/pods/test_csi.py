@@ -27,7 +27,7 @@ def pod(name: str, container: Json, volumes: list[Json]) -> Json:
 
 
 def driver_pod() -> Json:
-    """With the folders and the propagation that drivers' manifests ask for."""
+    """Build the driver's pod, with the host paths and mount propagation that real drivers use."""
     _, mounts, volumes = interpreter(sys.prefix, PACKAGES, os.path.dirname(csi_driver.__file__))
     for name in ("pods", "plugins", "plugins_registry"):
         path, volume = f"{KUBELET}/{name}", name.replace("_", "-")
@@ -61,7 +61,7 @@ def driver(cluster: Cluster) -> Iterator[None]:
         yield
     finally:
         try:
-            # Before the driver, which they need to go.
+            # Delete these pods first, because they need the driver to unmount their volumes.
             cluster.delete("pods", "-n", SPACE, "--field-selector", "metadata.name!=driver", "--timeout=120s")
         finally:
             namespaces.delete(cluster, SPACE)

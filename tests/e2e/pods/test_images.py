@@ -64,7 +64,7 @@ def registry(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
 
 
 def word(cluster: Cluster, name: str) -> str:
-    """What the pod's image says, once it runs."""
+    """Wait until the pod is ready and return the content of its image's /word file."""
     cluster.wait(f"pod/{name}", "condition=Ready")
     return cluster.kubectl("exec", name, "--", "cat", "/word")
 
@@ -85,7 +85,7 @@ def waits_for(cluster: Cluster, name: str, reason: str) -> str:
 
 
 def told(cluster: Cluster, name: str, *texts: str) -> bool:
-    """What `kubectl describe` says, once the node's events have come."""
+    """Wait until `kubectl describe` shows all of `texts` for the pod."""
 
     def all_there() -> bool:
         described = cluster.kubectl("describe", "pod", name)
@@ -132,7 +132,7 @@ def test_pull_policies(cluster: Cluster, registry: Registry, pod: Callable[..., 
 
 @pytest.fixture(scope="module")
 def late(cluster: Cluster, registry: Registry) -> Iterator[str]:
-    """What a pod said of its image, which came into the registry only then: the node pauses before it tries again."""
+    """Yield a pod's pull error for an image that is pushed only afterwards, during the pull backoff."""
     cluster.apply(sleeper("late", "public.test/late:v1", nodeName=NODE))
     cluster.eventually(
         lambda: status(cluster, "late")["state"]["waiting"]["reason"] in ("ErrImagePull", "ImagePullBackOff")
@@ -267,12 +267,12 @@ def test_archives_that_are_broken_are_refused(cluster: Cluster, tmp_path: Path) 
 @needs_registry
 @pytest.mark.usefixtures("late")
 def test_pull_succeeds_once_the_image_is_pushed(cluster: Cluster) -> None:
-    """The last one here, as the pause has passed meanwhile."""
+    """This test runs last, so that the pull backoff has already elapsed."""
     assert word(cluster, "late") == "late"
 
 
 def with_files(reference: str, *mounts: dict) -> dict:
-    """What a pod has whose container sees an image's files."""
+    """Build the spec fields of a pod that mounts an image volume."""
     source = {"reference": reference, "pullPolicy": "Always"}
     container = {"name": "c", "image": "busybox:1.35", "command": ["sleep", "3600"], "volumeMounts": list(mounts)}
     return {"containers": [container], "volumes": [{"name": "files", "image": source}]}
@@ -280,7 +280,7 @@ def with_files(reference: str, *mounts: dict) -> dict:
 
 @needs_registry
 def test_image_volume_is_mounted_read_only(cluster: Cluster, registry: Registry, pod: Callable[..., str]) -> None:
-    """One of more layers than the kernel takes by their whole paths."""
+    """The image has too many layers to pass their full paths in the mount options."""
     layers = [oci.Layer(files={f"parts/{number}": (b"", 0o644)}).tar() for number in range(60)]
     registry.push("files", "v1", oci.Image([""], [*image("", "in a volume").layers, *layers], {}))
     mounts = {"name": "files", "mountPath": "/files"}, {"name": "files", "mountPath": "/part", "subPath": "parts"}

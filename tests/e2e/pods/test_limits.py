@@ -1,4 +1,4 @@
-"""A CPU limit holds; of memory `behaviours.py` has a case."""
+"""Test that CPU limits are enforced. `behaviours.py` covers memory limits."""
 
 from __future__ import annotations
 

@@ -30,7 +30,9 @@ def on_node(cluster: Cluster, *command: str) -> str:
 
 @pytest.fixture
 def put(cluster: Cluster, space: str, tmp_path: Path) -> Iterator[Callable[[str], None]]:
-    """Gives the node the example, as a Windows editor saves it, with the word that it prints first."""
+    """Yield a function that copies the example static pod to the node, with a BOM, CRLF and a given first log
+    word.
+    """
 
     def copy(word: str) -> None:
         text = (EXAMPLES / "static-pod.yaml").read_text().replace("started", word)
@@ -91,7 +93,7 @@ def test_a_node_is_debugged(cluster: Cluster, space: str, profile: str, script: 
 
 
 def test_pod_runs_in_a_user_namespace_or_not_at_all(cluster: Cluster, space: str) -> None:
-    """Which of them, the machine's containerd decides."""
+    """The result depends on whether the machine's containerd supports user namespaces."""
     script = "cat /proc/self/uid_map; touch /v/file; stat -c %u:%g /v/file /var/run/secrets/*/*/..data/token"
     main = {
         "name": "c",

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.soak
 
 @pytest.fixture
 def follow(cluster: Cluster, tmp_path: Path) -> Iterator[Callable[[str], str]]:
-    """Types the recipe under a heading; gives what it printed."""
+    """Yield a function that runs the recipe under a heading and returns its output."""
     typed = environment(cluster, tmp_path)
     applied: list[str] = []
 

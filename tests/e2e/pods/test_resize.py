@@ -44,7 +44,7 @@ def pod(name: str, *containers: dict, **spec: object) -> dict:
 
 
 def resizing_kubectls() -> list[str]:
-    """Those that know the subresource: 1.32 and newer."""
+    """Return the installed kubectls that support the resize subresource (1.32 and newer)."""
     return [path for path in clients.installed() if clients.minor(path) >= 32]
 
 
@@ -55,7 +55,7 @@ def resize(cluster: Cluster, name: str, *, binary: str = "", **resources: dict) 
 
 
 def replace(cluster: Cluster, name: str, resources: dict, *, index: int = 0, refused: bool = False) -> str:
-    """As a kubectl that does not know the subresource can: PUT of the whole pod. Gives what was said of it."""
+    """Resize a pod with a raw PUT, which works with any kubectl, and return kubectl's stderr."""
     found = cluster.get("pod", name, "-n", SPACE)
     found["spec"]["containers"][index]["resources"] = resources
     del found["metadata"]["resourceVersion"]  # its node writes status beside
@@ -80,7 +80,7 @@ def figures(cluster: Cluster, name: str) -> Callable[[], list[str]]:
 
 
 def vertical(cluster: Cluster) -> dict[str, str]:
-    """A workload that needs more than it asks for, and an autoscaler to see to it; its pods' uids by name."""
+    """Deploy an undersized workload with a VPA, and return its pods' UIDs by name."""
     labels = {"app": "thin"}
     thin = container("main", {"requests": {"cpu": "10m", "memory": "10Mi"}, "limits": {"cpu": "60m"}})
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{**thin, "command": BUSY}]}}
@@ -159,7 +159,7 @@ def serves_anew(cluster: Cluster, process: str, killed: int) -> bool:
 
 
 def does_not_fit(space: Cluster, node: str) -> None:
-    """More than the node ever has is refused; more than it has now waits, and is given up by asking for less."""
+    """Check that a resize beyond allocatable is rejected, and one beyond free capacity is deferred until reduced."""
     there = space.get("node", node)["status"]["allocatable"]["cpu"]
     milli = int(there[:-1]) if there.endswith("m") else int(there) * 1000
     space.apply(

@@ -55,14 +55,14 @@ def volume_of(cluster: Cluster, name: str) -> Json:
 
 
 def folder_of(cluster: Cluster, volume: Json) -> Path:
-    """Where a node's folder is on the machine under the cluster."""
+    """Return the test machine's path to a local PV's directory."""
     (expression,) = volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"][0]["matchExpressions"]
     path = volume["spec"]["local"]["path"]
     return Path(f"{cluster.state}/nodes/{expression['values'][0]}{path}")
 
 
 def written(folder: Path) -> str:
-    """What the pod has written by now: it is Ready before its script has come so far."""
+    """Return what the pod has written so far. It may be Ready before its script writes the file."""
     file = folder / "file"
     return file.read_text() if file.exists() else ""
 
@@ -133,7 +133,7 @@ def test_a_retained_volume_keeps_its_data(cluster: Cluster, space: str) -> None:
 
 
 def by_path(name: str, **spec: object) -> Json:
-    """A volume that an administrator makes: a folder of whichever node its pod is on."""
+    """Build a static hostPath PV."""
     full = {
         "capacity": {"storage": "1Gi"},
         "accessModes": ["ReadWriteOnce"],

@@ -159,7 +159,7 @@ def test_unscheduled_pods_report_the_reason(space: Cluster) -> None:
 
 def test_background_foreground_and_orphan_deletion(space: Cluster) -> None:
     def owned(cascade: str) -> list[dict[str, Any]]:
-        """What is left of the only dependent when its owner has gone so."""
+        """Delete an owner with the given cascade mode and return its remaining dependents."""
         space.kubectl("create", "configmap", "owner", *SPACE)
         uid = space.get("configmap", "owner", *SPACE)["metadata"]["uid"]
         reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid, "blockOwnerDeletion": True}

@@ -45,7 +45,7 @@ def daemon_set(name: str, **pod: Any) -> Json:
 
 
 def places(cluster: Cluster, name: str = "agent") -> dict[str, tuple[str, str]]:
-    """Node → image and name, of the pods that are ready and stay."""
+    """Return the image and name of each ready, non-terminating pod, by node."""
     return {
         pod["spec"]["nodeName"]: (pod["spec"]["containers"][0]["image"], pod["metadata"]["name"])
         for pod in cluster.get("pods", *SPACE, "-l", f"app={name}")["items"]
@@ -56,7 +56,7 @@ def places(cluster: Cluster, name: str = "agent") -> dict[str, tuple[str, str]]:
 
 @contextmanager
 def watching(cluster: Cluster) -> Iterator[list[Json]]:
-    """The statuses that the set goes through."""
+    """Yield a growing list of the statuses that the DaemonSet goes through."""
     line = [cluster.kubectl_binary, "--kubeconfig", str(cluster.kubeconfig), "get", "ds", "agent", *SPACE, "-w"]
     process = subprocess.Popen([*line, "-o", "json"], stdout=subprocess.PIPE, text=True)
     seen: list[Json] = []

@@ -1,4 +1,4 @@
-"""Disruption budgets that hold a drain, and pods that make room for more important ones."""
+"""Test that PodDisruptionBudgets block a drain and that higher-priority pods preempt others."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def space(cluster: Cluster) -> Iterator[Cluster]:
 
 
 def release(cluster: Cluster) -> None:
-    """The victim, which was held to be looked at, may go."""
+    """Remove the finalizer that kept the preempted pod around for inspection."""
     change = json.dumps({"metadata": {"finalizers": None}})
     cluster.kubectl_result("patch", "pod", "lesser", *SPACE, "--type=merge", "-p", change)
 

@@ -54,7 +54,7 @@ def jobs(cluster: Cluster) -> Iterator[Cluster]:
 
 
 def conditions(cluster: Cluster, name: str) -> dict[str, str]:
-    """By type of each condition that is true, its reason."""
+    """Return the reasons of a Job's true conditions, by condition type."""
     found = cluster.get("job", name, *SPACE)["status"].get("conditions", ())
     return {item["type"]: item.get("reason", "") for item in found if item["status"] == "True"}
 
@@ -83,7 +83,7 @@ def made_by(cluster: Cluster, name: str) -> dict[str, dict[str, Any]]:
 
 
 def delete_jobs_of(cluster: Cluster, name: str) -> set[str]:
-    """Gives their uids."""
+    """Delete a CronJob's Jobs and return their UIDs."""
     found = made_by(cluster, name)
     names = [item["metadata"]["name"] for item in found.values()]
     if names:
@@ -166,7 +166,7 @@ def test_failing_job_is_retried_up_to_its_backoff_limit(jobs: Cluster) -> None:
 
 def test_cron_job_creates_jobs_that_complete(jobs: Cluster) -> None:
     def ran() -> bool:
-        """All of it at one go, as the next minute's Job takes this one's place."""
+        """Check everything in one attempt, because the next minute's Job replaces this one."""
         made = next(iter(made_by(jobs, "ticking").values()), None)
         assert made and "Complete" in conditions(jobs, made["metadata"]["name"])
         prefix, minute = made["metadata"]["name"].rsplit("-", 1)

@@ -73,7 +73,7 @@ class Database:
         return self.cluster.exec(pod, "redis-cli", *shlex.split(command), namespace=NAMESPACE).strip()
 
     def ready(self, *names: str) -> bool:
-        """Exactly these are there, and ready."""
+        """Assert that exactly the named pods exist and are ready, and return True."""
         ready = {
             name: any(
                 item["type"] == "Ready" and item["status"] == "True" for item in pod["status"].get("conditions", ())

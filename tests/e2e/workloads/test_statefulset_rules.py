@@ -1,4 +1,4 @@
-"""What a StatefulSet's fields change, with real pods: all at once or one after the other, and whose volumes stay."""
+"""Test a StatefulSet's pod management and PVC retention policies with real pods."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def test_parallel_policy_scales_without_waiting_for_readiness(space: Cluster) ->
 
 
 def test_scale_down_deletes_pods_and_pvcs_from_the_highest_ordinal(space: Cluster) -> None:
-    """Each pod is held as it goes, so that the next one would be seen to go too early."""
+    """A finalizer holds each terminating pod, to show whether the next one is deleted too early."""
     space.eventually(lambda: pods(space, "line"), equals=dict.fromkeys(("line-0", "line-1", "line-2"), "Running"))
     volumes = claims(space, "line")
     assert volumes.keys() == {"data-line-0", "data-line-1", "data-line-2"}

@@ -1,4 +1,4 @@
-"""`argosy why` on the broken set-ups of deploy/examples/broken, all side by side; and its next commands, typed."""
+"""Test `argosy why` on the examples in deploy/examples/broken, and run the commands that it suggests."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ NAMESPACES = ("shop", "pods", "placement", "quota", "security", "webhook", "netw
 
 
 class Case(NamedTuple):
-    """`evidence` and `command` are parts of what is said; `cures` if typing the command makes it well at once."""
+    """An expected diagnosis. `evidence` and `command` are substrings; `cures` means the command fixes the problem."""
 
     about: str
     cause: str
@@ -158,7 +158,7 @@ def finding_of(cluster: Cluster, case: Case) -> Finding:
 
 
 def why(cluster: Cluster, *words: str) -> subprocess.CompletedProcess[str]:
-    """As a user who is not root and has only the kubeconfig."""
+    """Run `argosy why` as a non-root user who has only the kubeconfig."""
     line = [*USER, sys.executable, "-m", "argosy.cli", "why", *words]
     return run(line, environment={"KUBECONFIG": str(cluster.kubeconfig)}, check=False)
 
@@ -196,7 +196,7 @@ def test_healthy_service_is_reported_healthy(broken: Cluster) -> None:
 
 
 def test_every_suggested_command_works(broken: Cluster, tmp_path_factory: pytest.TempPathFactory) -> None:
-    """The last of this file, as it mends things."""
+    """This test must run last, because it fixes the broken examples."""
     typed = {**environment(broken, tmp_path_factory.mktemp("why")), "KUBE_EDITOR": "true"}
     pki = broken.state / "pki"
     filled = {"IMAGE": "busybox:1.35", "CERT_FILE": pki / "admin.crt", "KEY_FILE": pki / "admin.key"}

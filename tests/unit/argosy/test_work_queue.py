@@ -1,4 +1,4 @@
-"""The work queue: no key twice, no key by two at once, failures wait longer each time."""
+"""Test that the work queue deduplicates keys, gives each to one worker at a time, and backs off after failures."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""What a user can act on is told in one line; a bug has its traceback."""
+"""Test that user errors are printed as one line, while bugs keep their traceback."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ CLASS = re.compile(r"^class ([A-Z]\w*)\((?:\w+, )*\w*(?:Error|Exception)\):", re
 
 
 def of_the_launcher() -> Iterator[Exception]:
-    """One of each class that leaves its module in `deploy/`. The Action's steps run before Argosy is installed."""
+    """Yield an instance of each public error class in `deploy/`, except the standalone GitHub Action's."""
     for path in sorted(set((ROOT / "deploy").rglob("*.py")) - {ROOT / "deploy/action/steps.py"}):
         for name in CLASS.findall(path.read_text(encoding="utf-8")):
             module = ".".join(path.relative_to(ROOT).with_suffix("").parts)
@@ -27,13 +27,13 @@ def of_the_launcher() -> Iterator[Exception]:
 
 @pytest.fixture(autouse=True)
 def environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The command line changes its own; afterwards it is as it was."""
+    """Restore the environment variables that the CLI changes."""
     for name in ("PATH", *SAFE):
         monkeypatch.setenv(name, os.environ.get(name, ""))
 
 
 def run(monkeypatch: pytest.MonkeyPatch, error: Exception) -> None:
-    """The command line, whose command fails so."""
+    """Run the CLI with a command that raises `error`."""
 
     def fail() -> None:
         raise error

@@ -1,4 +1,4 @@
-"""Who installed the SDK only is told what clusters need, before anything is started."""
+"""Test that an SDK-only installation reports the missing cluster dependencies before starting anything."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What expressions see of a device."""
+"""Test the `device` variable in CEL device selectors."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Faults of expressions in the words of cel-go."""
+"""Test that CEL error messages match cel-go's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An expression judges all of a string, or fails: it never sees less than is stored."""
+"""Test that CEL never truncates a string at a NUL character: it sees the whole string or fails."""
 
 import pytest
 

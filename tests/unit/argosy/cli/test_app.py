@@ -1,4 +1,4 @@
-"""A command put together alone is what it is among all the others."""
+"""Test that a command loaded on its own is the same as in the full CLI."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def test_unreadable_cluster_config_suggests_sudo(monkeypatch: pytest.MonkeyPatch
 
 @pytest.fixture
 def environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The command line changes its own; afterwards it is as it was."""
+    """Restore the environment variables that the CLI changes."""
     for name in ("PATH", *SAFE):
         monkeypatch.setenv(name, os.environ.get(name, ""))
 

@@ -1,4 +1,4 @@
-"""docs/reference/cli.md is what the commands are, and `--help` tells each default once."""
+"""Test that docs/reference/cli.md matches the commands and that `--help` shows each default once."""
 
 from __future__ import annotations
 

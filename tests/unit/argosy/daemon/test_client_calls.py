@@ -1,4 +1,4 @@
-"""A process's requests to others, by upstream's names."""
+"""Test that client request metrics use upstream's names."""
 
 from argosy.daemon.client_calls import ClientCalls
 from argosy.daemon.exposition import text

@@ -1,4 +1,4 @@
-"""What the scheduler and the controllers tell of their health checks, and to whom."""
+"""Test the health endpoints of the scheduler and controller manager, and who may read them."""
 
 from types import SimpleNamespace
 

@@ -1,4 +1,4 @@
-"""What a process counted, as Prometheus' own parser reads it."""
+"""Test the metrics exposition format with Prometheus' own parser."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Clock and disk of a process that faults act on: switched from outside, seen by what has them."""
+"""Test the control file that injects clock and disk faults into a running process."""
 
 from __future__ import annotations
 

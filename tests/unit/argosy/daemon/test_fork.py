@@ -1,4 +1,4 @@
-"""What a process is called."""
+"""Test how a forked process is named."""
 
 import subprocess
 import sys

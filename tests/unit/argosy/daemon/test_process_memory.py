@@ -1,4 +1,4 @@
-"""What large blocks leave behind is given back, and what stays for ever is not searched."""
+"""Test that freed memory is returned to the OS and that permanent objects are excluded from garbage collection."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ COUNT, SIZE = 100, 900_000
 
 
 def leave_holes() -> list[bytes]:
-    """Large blocks go, small ones between them stay."""
+    """Free large blocks and return the small ones that were allocated between them."""
     bytes(16 << 20)  # once freed, smaller ones are no longer mapped one by one
     blocks = [(b"x" * SIZE, b"y" * 50_000) for _ in range(COUNT)]
     return [small for _, small in blocks]
@@ -36,7 +36,7 @@ async def give_back() -> None:
 
 
 def test_freed_memory_is_returned_to_the_os() -> None:
-    """In a process of its own: into what other tests left behind, the blocks would fit."""
+    """Use a fresh process, because the blocks could fit into memory that other tests freed."""
     script = f"from {__name__} import *; asyncio.run(give_back())"
     subprocess.run([sys.executable, "-c", script], check=True, cwd=ROOT)
 

@@ -1,4 +1,4 @@
-"""Whose token it is, and what a user may do: asked once, kept for a while."""
+"""Test delegated TokenReviews and SubjectAccessReviews, and their caching."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ READER = User("system:serviceaccount:monitoring:prometheus", ("system:serviceacc
 
 
 class Reviews:
-    """The API server's answers, and what it was asked."""
+    """A fake review resource that records the requests it receives."""
 
     def __init__(self, answer):
         self.answer = answer

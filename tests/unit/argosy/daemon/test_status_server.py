@@ -30,7 +30,7 @@ async def serving():
 
 
 async def ask(port, request):
-    """All that comes until the server ends the connection."""
+    """Send a raw request and return all bytes received until the server closes the connection."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(request)
     found = await asyncio.wait_for(reader.read(), 5)

@@ -1,4 +1,4 @@
-"""What the API server does to an object by its kind's rules, step by step."""
+"""Helpers that apply a kind's defaulting, preparation and validation as the API server does."""
 
 from typing import Any
 
@@ -27,7 +27,7 @@ def kind_of(name: str) -> Kind:
 
 
 def made(name: str, obj: JsonObject) -> JsonObject:
-    """As the API server makes a new object, rules aside."""
+    """Return a copy of an object, defaulted and prepared for creation but not validated."""
     kind, new = kind_of(name), meta.copy_object(obj)
     new.setdefault("metadata", {"name": "x", "namespace": "default"})
     kind.default(new)
@@ -36,7 +36,7 @@ def made(name: str, obj: JsonObject) -> JsonObject:
 
 
 def updated(name: str, obj: JsonObject, old: JsonObject) -> JsonObject:
-    """As the API server takes a change of `old`, rules aside."""
+    """Return a copy of an object, defaulted and prepared as an update of `old` but not validated."""
     kind, new = kind_of(name), meta.copy_object(obj)
     new.setdefault("metadata", {"name": "x", "namespace": "default"})
     kind.default(new)

@@ -12,7 +12,7 @@ from tests.sim.virtual import EPOCH_S
 
 
 def job(name: str = "work", **spec: Any) -> JsonObject:
-    """As the API server has it before it validates."""
+    """Build a Job that is defaulted and prepared for creation, but not validated."""
     template = spec.pop("template", {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}})
     spec = {"template": meta.copy_object(template), **spec}
     obj = {"metadata": {"name": name, "namespace": "default", "uid": "u1"}, "spec": spec}

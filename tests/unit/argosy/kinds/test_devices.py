@@ -228,7 +228,7 @@ def test_per_device_node_selection_validation() -> None:
 
 
 def test_unchanged_devices_are_not_revalidated() -> None:
-    """What a release stored, a later one with more rules lets be."""
+    """Objects stored by an earlier release stay valid when a later one adds rules."""
     old = {"spec": {**SLICE, "devices": [{"name": "D"}]}}
     new = {"spec": {**old["spec"], "pool": {**SLICE["pool"], "generation": 2}}}
     assert changes("ResourceSlice", new, old) == []

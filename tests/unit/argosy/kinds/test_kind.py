@@ -59,7 +59,7 @@ def test_defaulting_is_idempotent(kind: Kind) -> None:
     ],
 )
 def test_templates_get_no_default_host_ports(name: str, template_at: tuple[str, ...]) -> None:
-    """Or they kept them when hostNetwork goes, and two pods no longer fit on a node."""
+    """Otherwise the host ports would remain after hostNetwork is removed, allowing only one pod per node."""
     container = {"name": "c", "image": "i", "ports": [{"containerPort": 80}]}
     obj: JsonObject = {"spec": {"hostNetwork": True, "containers": [container]}}
     for part in reversed(template_at):

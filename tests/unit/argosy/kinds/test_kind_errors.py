@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""What upstream says to wrong objects of the kinds for flow control, addresses, CSI and devices; what tables show."""
+"""Test upstream's validation errors and table columns for the flow control, networking, CSI and device kinds."""
 
 import pytest
 

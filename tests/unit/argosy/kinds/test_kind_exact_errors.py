@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""All that upstream says to wrong objects of the core group, of workloads and of autoscalers: no more, and no less."""
+"""Test that core, workload and autoscaling kinds return exactly upstream's validation errors."""
 
 import json
 

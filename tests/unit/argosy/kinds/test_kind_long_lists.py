@@ -1,4 +1,4 @@
-"""Rules go through a list once: what compares each item with all others would not end here."""
+"""Test that validation takes linear time, using lists so long that quadratic code would not finish."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What kube-apiserver says to statuses that cannot be."""
+"""Test that invalid statuses get kube-apiserver's validation errors."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What writers of odd objects are told. `warnings.jsonl`: an object a line, and what kube-apiserver 1.36.2 says."""
+"""Test API warnings. Each line of `warnings.jsonl` has an object and the warnings from kube-apiserver 1.36.2."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Answers that are not the cloud's. The right ones are in the tests of the autoscaler's clouds."""
+"""Test invalid instance metadata responses. The autoscaler's cloud tests cover valid ones."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whose an EndpointSlice is, and which endpoints are ready."""
+"""Test which Service an EndpointSlice belongs to and which endpoints are ready."""
 
 from argosy.objects import endpoint_slice
 

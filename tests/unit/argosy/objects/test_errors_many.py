@@ -1,4 +1,4 @@
-"""How many errors of one object are told, and in which words."""
+"""Test how many of an object's validation errors are reported, and their wording."""
 
 from __future__ import annotations
 

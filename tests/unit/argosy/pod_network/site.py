@@ -28,7 +28,7 @@ _SETTINGS = {
 
 @dataclass
 class Place:
-    """A namespace."""
+    """A network namespace and its IP addresses."""
 
     name: str
     ips: dict[int, str]
@@ -84,7 +84,7 @@ class Site:
         return name
 
     def host(self, segment: int, number: int, mtu: int = 1500) -> Place:
-        """Without pods."""
+        """Add a machine without pods to a subnet."""
         ips = {4: f"10.9.{segment}.{number}", 6: f"fd09:{segment}::{number}"}
         made = Place(self._namespace(str(number)), ips)
         cable = f"link add v{number} mtu {mtu} type veth peer name eth0 mtu {mtu} netns {made.name}"
@@ -93,7 +93,7 @@ class Site:
         return made
 
     def node(self, segment: int, number: int, mtu: int = 1500) -> Machine:
-        """With one pod, whose link is as large as the node's."""
+        """Add a node with one pod, whose link has the same MTU as the node's."""
         host = self.host(segment, number, mtu)
         pod = Place(self._namespace(f"p{number}"), {4: f"10.244.{number}.2", 6: f"fd44:{number}::2"})
         gateways = (f"10.244.{number}.1", f"fd44:{number}::1")
@@ -123,7 +123,7 @@ def made() -> Iterator[Site]:
 
 
 def seen_as(client: Place, server: Place, version: int, size: int = 100_000) -> str:
-    """The client's address at the server, once so many bytes have gone there and back by TCP."""
+    """Send `size` bytes each way over TCP, and return the client's address as the server sees it."""
     with server.socket(version) as listening, client.socket(version) as near, ThreadPoolExecutor() as pool:
         listening.bind((server.ips[version], 0))
         listening.listen()

@@ -1,4 +1,4 @@
-"""What a kernel lacks of what network plug-ins use."""
+"""Test detection of missing kernel features that CNI plugins need."""
 
 import gzip
 

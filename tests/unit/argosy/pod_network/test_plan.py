@@ -1,4 +1,4 @@
-"""Which way leads to whose pods."""
+"""Test which route is planned to each node's pods."""
 
 from ipaddress import ip_address, ip_network
 

@@ -82,7 +82,7 @@ def test_large_packets_cross_a_link_with_a_small_mtu(
 
 
 def arrives(source: Place, target: Place, version: int, size: int, tries: int = 200) -> bool:
-    """A datagram, perhaps after the first ones have taught the sender the path's MTU."""
+    """Return whether a datagram arrives, retrying so that the sender can learn the path MTU."""
     with target.socket(version, socket.SOCK_DGRAM) as far, source.socket(version, socket.SOCK_DGRAM) as near:
         far.bind((target.ips[version], 0))
         far.settimeout(0.1)

@@ -1,4 +1,4 @@
-"""A runtime's lines become a recording's."""
+"""Test converting container runtime log lines to recording lines."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The file of a recording: whatever is left of it is read, and what is none is refused."""
+"""Test that truncated recording files are readable and that other files are rejected."""
 
 from __future__ import annotations
 

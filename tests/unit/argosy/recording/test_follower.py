@@ -1,4 +1,4 @@
-"""Parts become one recording: whatever servers see, miss, write late or leave half written."""
+"""Test merging the servers' parts into one recording, despite missed, late or half-written lines."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class Store:
         self.servers.pop(name).close()
 
     def write(self, name: str, value: str | None, by: str = "") -> None:
-        """None deletes."""
+        """Write a ConfigMap, or delete it if `value` is None."""
         self.revision += 1
         self.t += 1
         self.objects.pop(name, None)
@@ -154,7 +154,7 @@ def test_history_is_correct_or_has_a_gap_after_any_kill_or_size_limit(
     limit_bytes: int,
     data: st.DataObject,
 ) -> None:
-    """A server's name switches it on or off; off is a kill within what it wrote after its state."""
+    """A step that names a server starts or kills it. A kill truncates its file somewhere after the initial state."""
     store = Store(str(tmp_path_factory.mktemp("parts")), limit_bytes)
     store.start("one")
     for step in steps:

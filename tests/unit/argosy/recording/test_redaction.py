@@ -11,11 +11,11 @@ from argosy.recording import redaction
 from argosy.recording.redaction import LEFT_OUT
 
 SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "data": {"password": "aHVudGVyMnh4"}}
-"""Of `hunter2xx`."""
+"""A Secret whose password is `hunter2xx`."""
 
 
 def scrubbed(value: Any) -> Any:
-    """As the editor does it."""
+    """Redact a value in the same way as the recording's `Editor`."""
     return redaction.scrub(value) if redaction.is_suspect(json.dumps(value).encode()) else value
 
 

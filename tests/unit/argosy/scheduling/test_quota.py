@@ -1,4 +1,4 @@
-"""What objects use, in the names of quotas."""
+"""Test the ResourceQuota usage that is computed for objects."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Logs and commands: lines, channels, exit codes, and ends that are no ends."""
+"""Test the SDK's pod logs and exec: lines, channels, exit codes, and streams that end early."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable

@@ -1,4 +1,4 @@
-"""A rush of writes: when there is one, and how long others give way to it."""
+"""Test detection of write bursts, and how long other work yields to them."""
 
 import asyncio
 

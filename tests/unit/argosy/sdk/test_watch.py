@@ -1,4 +1,4 @@
-"""Following and waiting: broken watches are resumed, what was missed is told, what no try mends is raised."""
+"""Test that following and waiting resume broken watches, report missed changes and raise permanent errors."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -44,7 +44,7 @@ class World:
         return asyncio.create_task(body())
 
     async def sees(self, *expected: tuple[str, str]) -> None:
-        """Exactly this, from the last time on."""
+        """Assert that exactly these events arrived since the previous call."""
         async with asyncio.timeout(30):
             while len(self.seen) < len(expected):
                 await asyncio.sleep(0.01)

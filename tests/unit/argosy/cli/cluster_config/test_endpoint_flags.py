@@ -1,4 +1,4 @@
-"""The one address of several control planes, as people type it."""
+"""Test parsing of the flags that set the shared endpoint of several control planes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Flags that are passed on are tried before anything starts, as the process itself would read them."""
+"""Test that flags passed through to components are validated before anything starts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""kind's commands are answered with ours, and each answer is a command line that ours take."""
+"""Test that each kind command is answered with a valid equivalent Argosy command."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ ALL = "argosy clusters -o name | xargs -r -n1 argosy"
 
 
 def parse(line: str) -> None:
-    """Raises what the command line does when it does not understand that."""
+    """Parse an `argosy` command line, raising the CLI's error if it is invalid."""
     words, command = shlex.split(line)[1:], typer.main.get_command(app_of())
     while hasattr(command, "commands"):
         command = command.commands[words.pop(0)]
@@ -28,7 +28,7 @@ def parse(line: str) -> None:
 
 @pytest.fixture(autouse=True)
 def restored(monkeypatch: pytest.MonkeyPatch) -> None:
-    """--kubeconfig sets it."""
+    """Restore the kubeconfig environment variable, which --kubeconfig sets."""
     monkeypatch.setenv(KUBECONFIG_VARIABLE, "")
 
 

@@ -1,4 +1,4 @@
-"""`argosy up` makes of its flags what is to be started, or says which of them cannot be; nothing is started here."""
+"""Test how `argosy up` turns flags into a cluster configuration or rejects them. Nothing is started."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ Up = Callable[..., ClusterConfig]
 
 @pytest.fixture
 def existing(monkeypatch: pytest.MonkeyPatch) -> Callable[[ClusterConfig], None]:
-    """Says what is there; nothing unless it is called."""
+    """Return a function that sets the existing cluster's configuration. By default there is none."""
 
     def there(config: ClusterConfig | None) -> None:
         monkeypatch.setattr(cluster, "load", lambda _layout: config)
@@ -45,7 +45,7 @@ def existing(monkeypatch: pytest.MonkeyPatch) -> Callable[[ClusterConfig], None]
 
 @pytest.fixture
 def up(monkeypatch: pytest.MonkeyPatch, existing: Callable[[ClusterConfig], None]) -> Up:
-    """Runs the command; gives what it would have started. Raises what the command does."""
+    """Return a function that runs `argosy up` and returns the configuration that it would start."""
     started: list[ClusterConfig] = []
     for module, name, value in (
         (os, "geteuid", lambda: 0),
@@ -221,7 +221,7 @@ nodes:
 
 @pytest.fixture
 def configured(tmp_path: Path) -> Callable[..., str]:
-    """The flag that names a file with this text."""
+    """Return a function that writes a config file and returns the --config flag for it."""
 
     def write(text: str = OWN) -> str:
         (tmp_path / "cluster.yaml").write_text(text)

@@ -28,7 +28,7 @@ def put(key: bytes, value: bytes) -> tuple[Kind, bytes]:
 
 @pytest.fixture(autouse=True)
 def written(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Kind, bytes]]:
-    """What the store was told before a command, from revision 2 on; half a second into it, /pods/b is deleted."""
+    """Fake etcd with these commands applied from revision 2. /pods/b is deleted 0.5 s into each CLI command."""
     commands = [
         put(b"/other\x1b[2J", b"k8s:enc:\xff\x1b"),
         put(b"/pods/a", json.dumps(POD).encode()),

@@ -1,4 +1,4 @@
-"""`argosy join` makes a node of its flags and of what the control plane says; nobody is asked here."""
+"""Test how `argosy join` configures a node from its flags and a fake control plane's response."""
 
 from __future__ import annotations
 

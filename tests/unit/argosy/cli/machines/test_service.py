@@ -1,4 +1,4 @@
-"""`argosy service url`: what goes to scripts, and what only people read."""
+"""Test that `argosy service url` separates output for scripts from hints for people."""
 
 from __future__ import annotations
 

@@ -81,7 +81,7 @@ def path(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def show(path: Path) -> Show:
-    """The lines, with single spaces. Raises what the command does."""
+    """Return a function that runs `argosy recording show` and returns its lines with whitespace collapsed."""
 
     def run(words: str) -> list[str]:
         line = ["recording", "show", str(path), *words.split()]

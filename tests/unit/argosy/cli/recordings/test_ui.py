@@ -1,4 +1,4 @@
-"""What `argosy ui` refuses; tests/page has it at work."""
+"""Test the arguments that `argosy ui` rejects. tests/page tests the running web UI."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Leases that nobody holds, and those that a leader may be chosen for."""
+"""Test validation of Leases without a holder and of coordinated leader election fields."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from argosy.kinds.core import lease
 
 
 def test_lease_without_a_holder_is_valid():
-    """A leader that ends in order gives its lease back so."""
+    """A leader that shuts down cleanly releases its Lease by clearing the holder."""
 
     def found(**spec):
         return [error.field for error in lease.validate({"spec": spec})]

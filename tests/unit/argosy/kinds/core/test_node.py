@@ -1,4 +1,4 @@
-"""Nodes: what they have to give, and columns."""
+"""Test Node resource defaults and table columns."""
 
 from tests.unit.argosy.kinds.rules import cells, kind_of
 

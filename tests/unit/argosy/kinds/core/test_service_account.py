@@ -1,4 +1,4 @@
-"""ServiceAccounts: what they say of secrets."""
+"""Test the secret references of ServiceAccounts."""
 
 from argosy.kinds import ALL
 from argosy.objects.types import JsonObject

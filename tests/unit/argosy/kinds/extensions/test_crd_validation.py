@@ -1,4 +1,4 @@
-"""Where errors of a CustomResourceDefinition are said to be."""
+"""Test the field paths in CustomResourceDefinition validation errors."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""IngressClasses: who serves them."""
+"""Test validation of an IngressClass's controller name."""
 
 from __future__ import annotations
 

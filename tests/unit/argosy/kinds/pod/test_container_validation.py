@@ -4,7 +4,7 @@ from argosy.kinds import KINDS
 
 
 def test_init_container_resize_policy_cannot_be_restart_container() -> None:
-    """But not that it starts again for it, unless it is a sidecar."""
+    """An init container may have a resize policy, but only a sidecar may use RestartContainer."""
     kind = KINDS.resource("", "pods")
     assert kind is not None
     found: dict[str, list[str]] = {}

@@ -1,4 +1,4 @@
-"""What volumes of networks and clouds must say, as kube-apiserver says it of pods and of PersistentVolumes."""
+"""Test that network and cloud volumes in pods and PersistentVolumes are validated as in kube-apiserver."""
 
 from __future__ import annotations
 

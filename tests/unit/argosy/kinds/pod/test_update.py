@@ -1,4 +1,4 @@
-"""What a refused update of a pod is told: the differences, as upstream prints them."""
+"""Test that a rejected pod update shows the same diff as upstream."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from argosy.objects.types import JsonObject
 
 
 def complaint(**changes: object) -> str:
-    """Of a pod whose spec changes so."""
+    """Return the diff in the error for a pod update with these spec changes."""
     container = {"name": "a", "image": "a", "resources": {"limits": {"memory": "1Gi", "cpu": "1"}}}
     old: JsonObject = {
         "spec": {

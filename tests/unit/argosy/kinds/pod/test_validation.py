@@ -1,4 +1,4 @@
-"""Pods that are refused for how their parts go together, in kube-apiserver's words."""
+"""Test cross-field pod validation against kube-apiserver's messages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Volumes that a pod has made for it."""
+"""Test validation of a pod's generic ephemeral volumes."""
 
 from argosy.objects.types import JsonObject
 from tests.unit.argosy.kinds.rules import failures

@@ -1,4 +1,4 @@
-"""Classes, slices and claims in few words."""
+"""Builders for DeviceClasses, ResourceSlices and ResourceClaims in tests."""
 
 from typing import Any
 
@@ -23,7 +23,7 @@ def device_class(name: str = "gpu", *expressions: str, **spec: Any) -> JsonObjec
 def device(
     name: str, uses: dict[str, int] | None = None, offer: JsonObject | None = None, **attributes: Any
 ) -> JsonObject:
-    """`uses`: counters of the set `card`."""
+    """Build a device. `uses` gives the amounts that it consumes from the counter set `card`."""
     sorts = {str: "string", int: "int", bool: "bool"}
     found = {"name": name, "attributes": {key: {sorts[type(value)]: value} for key, value in attributes.items()}}
     if uses:
@@ -44,7 +44,7 @@ def resource_slice(
     generation: int = 1,
     **spec: Any,
 ) -> JsonObject:
-    """Of a pool of `of` slices, which is called as the node is."""
+    """Build a ResourceSlice in a pool of `of` slices. The pool is named after the node by default."""
     spec = {"driver": DRIVER, **({"nodeName": node} if node else {}), **spec}
     spec["pool"] = {"name": pool or node or name, "generation": generation, "resourceSliceCount": of}
     if devices:
@@ -57,13 +57,13 @@ def counters(name: str, values: dict[str, int], **options: Any) -> JsonObject:
 
 
 def option(count: int | None = 1, *expressions: str, **fields: Any) -> JsonObject:
-    """None: all devices."""
+    """Build a request for `count` devices, or for all devices if `count` is None."""
     mode = {"allocationMode": "All"} if count is None else {"allocationMode": "ExactCount", "count": count}
     return {"deviceClassName": "gpu", **mode, "selectors": cel(*expressions), **fields}
 
 
 def claim(name: str, *requests: JsonObject | list[JsonObject], **devices: Any) -> JsonObject:
-    """Requests are called r0, r1…; a list is one with the alternatives s0, s1…"""
+    """Build a ResourceClaim with requests r0, r1…. A list becomes a request with the alternatives s0, s1…."""
     listed = [
         {"name": f"r{at}", "firstAvailable": [{"name": f"s{rank}", **item} for rank, item in enumerate(request)]}
         if isinstance(request, list)
@@ -79,12 +79,12 @@ def template(name: str, *requests: JsonObject | list[JsonObject], **devices: Any
 
 
 def has(name: str, value: object) -> str:
-    """An expression."""
+    """Build a CEL expression that compares a device attribute with `value`."""
     return f'device.attributes["{DRIVER}"].{name} == {value!r}'
 
 
 def claiming(name: str, *claims: str, limits: JsonObject | None = None, **spec: Any) -> JsonObject:
-    """A pod whose container uses them all; `t:NAME` is a template."""
+    """Build a pod whose container uses all the claims. `t:NAME` refers to a ResourceClaimTemplate."""
     entries = [
         {"name": each[2:], "resourceClaimTemplateName": each[2:]}
         if each.startswith("t:")

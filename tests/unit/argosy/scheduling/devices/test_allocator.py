@@ -31,7 +31,7 @@ SAME = [{"matchAttribute": f"{DRIVER}/numa"}]
 
 
 class Node:
-    """What it allocates stays taken."""
+    """A test node whose allocated devices stay in use for later allocations."""
 
     def __init__(self, *slices: JsonObject, classes: Sequence[JsonObject] = ()) -> None:
         self.pools, self._ids = Pools(), map(str, itertools.count())
