@@ -1,4 +1,4 @@
-"""Aggregated APIs: a small reference server behind the API server, over real TLS."""
+"""Helpers for API aggregation tests: a small extension API server behind the API server, over real TLS."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ OPENAPI = {
 
 
 class Shelf:
-    """What the reference server keeps, and who asked."""
+    """The extension API server's in-memory objects and a record of the calls it received."""
 
     def __init__(self):
         self.items = {}
@@ -121,7 +121,7 @@ def api_services(api):
 
 
 async def until(condition, what, timeout_s=60.0):
-    """Await a condition (a coroutine function) and give what it gives."""
+    """Poll the coroutine function `condition` until it returns a true value, and return that value."""
     async with asyncio.timeout(timeout_s):
         while True:
             with contextlib.suppress(ApiError):
@@ -164,7 +164,7 @@ async def serve_at(api, port, *, name="reference", namespace="default", ready=Tr
 
 
 def reference_server(with_rest, tmp_path):
-    """What the fixture `aggregated` is."""
+    """Return the test runner that the `aggregated` fixture provides."""
     front = pki.Authority.create("front-proxy-ca", real_host())
     front.issue("front-proxy-client").write(str(tmp_path / "proxy"))
     (tmp_path / "front-ca.crt").write_bytes(front.certificate)

@@ -1,4 +1,4 @@
-"""What tests on a whole API server have in common: small objects, refusals, bindings."""
+"""Shared helpers for API server tests: minimal objects, error assertions and RBAC bindings."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def config_map(name="cm", namespace="default", labels=None, **data):
 
 
 def named_map(name="cm", **metadata):
-    """A ConfigMap that is all metadata."""
+    """Build a ConfigMap that has only metadata."""
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, **metadata}}
 
 
@@ -72,7 +72,7 @@ async def bind(api, role, user, kind="ClusterRole", name="b"):
 
 
 class ClockAhead(RealClock):
-    """May be set forward."""
+    """A real clock that a test can move forward by setting `ahead_s`."""
 
     ahead_s = 0.0
 
@@ -81,7 +81,7 @@ class ClockAhead(RealClock):
 
 
 async def entitled(api, user, *rules):
-    """A client of a user who may do that everywhere, and another client that sees it."""
+    """Grant `user` the RBAC rules cluster-wide, and return a client for that user."""
     admin = api.client()
     roles, bindings = (admin.resource(RBAC, "v1", plural) for plural in ("clusterroles", "clusterrolebindings"))
     await roles.create(simple("ClusterRole", f"of-{user}", RBAC, rules=list(rules)))
@@ -127,7 +127,7 @@ def claim(name: str, node: str = "") -> JsonObject:
 
 
 async def registered(api, name="n1"):
-    """(the node as a client, its Node object)"""
+    """Register a Node, and return a client with the node's identity and the Node object."""
     node = api.client(f"system:node:{name}", "system:nodes")
     made = await node.resource("", "v1", "nodes").create(
         {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}}
@@ -136,7 +136,7 @@ async def registered(api, name="n1"):
 
 
 async def grant(api, *rules):
-    """To all nodes, beyond what they may anyway: what admission says is asked of them, too."""
+    """Grant extra RBAC rules to all nodes. Admission checks still apply to their requests."""
     admin = api.client()
     await admin.resource(RBAC, "v1", "clusterroles").create(simple("ClusterRole", "more", RBAC, rules=list(rules)))
     subject = {"kind": "Group", "name": "system:nodes", "apiGroup": RBAC}

@@ -1,4 +1,4 @@
-"""Policies and logs for the tests of the audit log: what a server with a policy wrote is read at its end."""
+"""Helpers for audit tests: write a policy, then read the log after the server has stopped."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ LATENCY = "apiserver.latency.k8s.io/"
 
 
 def steady(event):
-    """Its annotations, without those that any request has on a slow machine."""
+    """Return an event's annotations without the latency ones, which any request can get on a slow machine."""
     return {key: value for key, value in event["annotations"].items() if not key.startswith(LATENCY)}
 
 
 @dataclass
 class Log:
-    """What a server wrote, complete once it has ended."""
+    """An API server's audit log, which is complete once the server has stopped."""
 
     folder: Path
     policy: dict = field(default_factory=dict)
@@ -29,14 +29,16 @@ class Log:
         return self.folder / "audit.log"
 
     def options(self, *rules, **policy):
-        """Flags of a server that audits by these rules."""
+        """Write an audit policy with these rules, and return the server options that enable it."""
         written = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": list(rules), **policy}
         file = self.folder / "policy.yaml"
         file.write_text(yaml.safe_dump(written))
         return {"audit_policy_file": str(file), "audit_log_path": str(self.path)}
 
     def events(self, **wanted):
-        """Those whose fields are as wanted; `stage="ResponseComplete"` unless said otherwise, None for any."""
+        """Return the events with the given field values. `stage` defaults to ResponseComplete; None matches any
+        value.
+        """
         wanted = {key: value for key, value in {"stage": "ResponseComplete", **wanted}.items() if value is not None}
         found = [json.loads(line) for line in self.path.read_text().splitlines()]
         return [event for event in found if all(event.get(key) == value for key, value in wanted.items())]

@@ -30,7 +30,7 @@ API = "10.77.2.1:6444"
 
 @dataclass
 class Api:
-    """A running server, and clients of it as anybody."""
+    """A running API server, with clients for any user."""
 
     server: ApiServer
     store: LocalStore
@@ -41,7 +41,7 @@ class Api:
     _clients: dict[str, Client] = field(default_factory=dict)
 
     def client(self, user: str = "kubernetes-admin", *groups: str) -> Client:
-        """A client with a certificate of that user; the admin without groups."""
+        """Return a client with a certificate for `user`. The default is the cluster admin."""
         key = f"{user} {groups}"
         if key not in self._clients:
             organizations = groups or (("system:masters",) if user == "kubernetes-admin" else ())
@@ -66,7 +66,7 @@ class Api:
         return self.client().resource("", "v1", "configmaps")
 
     async def account(self, namespace: str = "default", name: str = "default") -> JsonObject:
-        """The service account that pods need; a controller makes it in a real cluster."""
+        """Create the service account that pods need, as a controller does in a real cluster."""
         accounts = self.client().resource("", "v1", "serviceaccounts")
         return await accounts.create(
             {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name, "namespace": namespace}}
@@ -74,7 +74,7 @@ class Api:
 
 
 FOUNDING = frozenset({"service_cidr", "node_port_range", "local_path_storage", "encryption_provider_config"})
-"""Options that change what a server puts into its store at first: with one of them it begins with an empty one."""
+"""Options that change a server's initial data. With any of them, the server starts on an empty etcd."""
 _STORES = PreparedStores()
 _AUTHORITY: list[pki.Authority] = []
 _KEY: list[bytes] = []
@@ -136,7 +136,7 @@ def with_api(tmp_path: Path) -> Callable[..., None]:
 
 
 class Http:
-    """A client of the REST address with somebody's certificate."""
+    """An HTTP client for the REST API, authenticated as one user."""
 
     def __init__(self, session, base):
         self._session, self._base = session, base
@@ -154,9 +154,9 @@ class Http:
 
 @pytest.fixture
 def with_rest(with_api, tmp_path):
-    """`with_rest(body)` runs `await body(api, http)`; http is the admin's, `http_of(user, groups)` anybody's.
-
-    The server is well by then; with `begins`, it may still be beginning."""
+    """`with_rest(body)` runs `await body(api, http)` with an admin client; `api.http_of(user, groups)` makes others.
+    The server has finished starting by then, unless `begins` is true.
+    """
 
     def run(body, begins=False, **options):
         from argosy.host import real_host

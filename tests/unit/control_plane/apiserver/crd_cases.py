@@ -1,4 +1,4 @@
-"""Definitions and objects for the tests of custom resources."""
+"""CRDs, objects and helpers for custom resource tests."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ def condition(obj, kind):
 
 
 async def until(check, seconds=10.0):
-    """The first true answer of `await check()`."""
+    """Poll `await check()` until it returns a true value, and return that value."""
     async with asyncio.timeout(seconds):
         while not (found := await check()):
             await asyncio.sleep(0.01)
@@ -112,7 +112,7 @@ async def until(check, seconds=10.0):
 
 
 async def established(api, crd):
-    """Create a definition and wait for its condition; gives it."""
+    """Create a CRD, wait until it is Established, and return it."""
     await definitions(api).create(crd)
 
     async def check():

@@ -1,4 +1,4 @@
-"""A small HTTPS server for tests of what the API server asks: it answers as it is told, well or badly."""
+"""A small HTTPS server that records the API server's outgoing requests and sends scripted responses."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Heard:
 
 
 Answer = Callable[[Heard], "bytes | dict | tuple[int, dict] | Awaitable[bytes | dict | tuple[int, dict]]"]
-"""Raw bytes (then the connection ends), or a JSON object, or (code, JSON object)."""
+"""A response function. It returns raw bytes (then the connection closes), a JSON object, or (code, JSON object)."""
 
 
 @dataclass
@@ -96,7 +96,7 @@ async def https_server(
 
 
 class LoopbackHttp(PooledHttp):
-    """192.0.2.N is 127.0.0.N here: loopback addresses may not be endpoints."""
+    """An HTTP client that dials 127.0.0.N for 192.0.2.N, because endpoints cannot have loopback addresses."""
 
     async def open(self, target, *arguments, **options):
         host = target.host.replace("192.0.2.", "127.0.0.")
@@ -104,7 +104,7 @@ class LoopbackHttp(PooledHttp):
 
 
 async def serve_as(api, server: HttpsServer, name: str = "hook", *, addresses=("192.0.2.1",)) -> None:
-    """A Service whose endpoint is the server, for those who dial by LoopbackHttp."""
+    """Create a Service whose endpoint is `server`, reachable through `LoopbackHttp`."""
     services = api.client().resource("", "v1", "services")
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
     await services.create(

@@ -21,7 +21,7 @@ SERVICE = "/v2.KeyManagementService/"
 
 
 class KmsPlugin:
-    """`rotate` makes a new key; earlier ones still open. Tests break it by its attributes, and count its calls."""
+    """A fake KMS v2 plugin that records its calls and can be made to fail. Old keys still decrypt after `rotate`."""
 
     def __init__(self, rng: Rng, secret: bytes = b"one") -> None:
         self._rng = rng

@@ -1,10 +1,10 @@
-"""What /metrics of a server under test says."""
+"""A helper for reading the /metrics output of an API server under test."""
 
 from prometheus_client.parser import text_string_to_metric_families
 
 
 def samples(api, name, *labels):
-    """The values of one series' samples, by the values of these labels, which must tell them apart."""
+    """Return a metric's sample values, keyed by the values of `labels`, which must be unique per sample."""
     lines = [line for line in api.server.parts.metrics.text().decode().splitlines() if line.startswith(name + "{")]
     found = [sample for family in text_string_to_metric_families("\n".join(lines)) for sample in family.samples]
     values = {tuple(sample.labels[label] for label in labels): sample.value for sample in found}

@@ -1,4 +1,4 @@
-"""Policies, bindings and what they judge, for the tests of ValidatingAdmissionPolicies."""
+"""Builders and helpers for ValidatingAdmissionPolicy tests."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ RULE = {"operations": ["*"], "apiGroups": [""], "apiVersions": ["v1"], "resource
 
 
 def policy(*validations, name="p", rules=(RULE,), constraints=None, **spec):
-    """Validations are expressions, or whole."""
+    """Build a ValidatingAdmissionPolicy. Each validation is a CEL expression or a complete dict."""
     listed = [{"expression": each} if isinstance(each, str) else each for each in validations]
     return {
         "apiVersion": f"{GROUP}/v1",
@@ -53,7 +53,7 @@ async def refused(awaitable, code=422):
 
 
 async def checked(api, made):
-    """The status that a policy gets."""
+    """Create a policy and return its status once it has been type-checked."""
     (policy_,) = await enforce(api, made)
     resource = api.client().validatingadmissionpolicies
 

@@ -1,4 +1,4 @@
-"""Protobuf bytes for tests, piece by piece: also what no encoder would write."""
+"""Helpers that build protobuf bytes by hand, including ones that no encoder would produce."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Schemas with CEL rules, and what these say of values."""
+"""Helpers that add CEL rules to a schema and validate values against it."""
 
 from __future__ import annotations
 

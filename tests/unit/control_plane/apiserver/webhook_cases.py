@@ -1,4 +1,4 @@
-"""Webhooks, their configurations and answers, for the tests of admission."""
+"""Builders for admission webhooks, their configurations and their responses."""
 
 from __future__ import annotations
 

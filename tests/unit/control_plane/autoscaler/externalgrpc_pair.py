@@ -1,4 +1,4 @@
-"""A hollow provider behind the externalgrpc service, and the client that dials it, in a cluster in virtual time."""
+"""A helper that serves a hollow provider over externalgrpc and connects a client to it, in virtual time."""
 
 from collections.abc import Callable
 
@@ -15,7 +15,7 @@ Answer = Callable[[bytes], bytes]
 
 
 async def connected(cluster: NodesWorld, provider: HollowProvider, **instead: Answer | None) -> ExternalGrpcProvider:
-    """`instead`: what answers a method in the service's place; None for one that it does not have."""
+    """Serve `provider` and return a client. `instead` replaces methods by name; None removes a method."""
 
     def answering(answer: Answer) -> Unary:
         async def unary(body: bytes, _call: Call) -> bytes:

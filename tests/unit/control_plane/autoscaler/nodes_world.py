@@ -1,4 +1,6 @@
-"""A cluster for tests of the node autoscaler: an API in memory, a hollow provider, a scheduler of real filters."""
+"""A test cluster for the node autoscaler: an in-memory API, a hollow provider and a scheduler with the real
+filters.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -23,7 +25,7 @@ from tests.unit.control_plane.controllers.world import run as run_world
 
 
 def node(name: str, cpu: str = "2", memory: str = "4Gi", ready: bool = True, **more: Any) -> JsonObject:
-    """`more`: labels, annotations, taints, gpus."""
+    """Build a Node. `more` accepts labels, annotations, taints and gpus."""
     labels = {"kubernetes.io/hostname": name, **more.get("labels", {})}
     capacity = {"cpu": cpu, "memory": memory, "pods": "110"}
     if "gpus" in more:
@@ -40,7 +42,9 @@ def node(name: str, cpu: str = "2", memory: str = "4Gi", ready: bool = True, **m
 
 
 def pod(name: str, cpu: str = "1", memory: str = "128Mi", owner: str = "ReplicaSet", **more: Any) -> JsonObject:
-    """`more`: labels, annotations, namespace, uid, gpus; anything else is of the spec."""
+    """Build a pending pod. `more` accepts labels, annotations, namespace, uid and gpus; the rest goes into the
+    spec.
+    """
     metadata: JsonObject = {
         "name": name, "namespace": more.pop("namespace", "default"), "uid": more.pop("uid", f"uid-{name}"),
         "labels": more.pop("labels", {"app": "web"}), "annotations": more.pop("annotations", {}),
@@ -69,7 +73,7 @@ def gpu_group(name: str, kind: str = "l4") -> Group:
 
 
 class Priced(HollowProvider):
-    """A core costs one an hour, times a node's label `rate`."""
+    """A hollow provider that charges 1 per core per hour, multiplied by the node's `rate` label."""
 
     async def node_price(self, node: JsonObject) -> float:
         return resources.allocatable(node)["cpu"] / 1000 * float(meta.labels(node).get("rate", "1"))
@@ -79,16 +83,16 @@ class Priced(HollowProvider):
 
 
 class Machines:
-    """A node is its Node object."""
+    """Fake machines that exist only as Node objects."""
 
     def __init__(self, world: World) -> None:
         self._world = world
         self.real: JsonObject | None = None
-        """What nodes really are, whatever the template says."""
+        """If set, new nodes are built from this instead of the group's template."""
         self.taints: list[JsonObject] = []
-        """Which new nodes have besides."""
+        """Extra taints for new nodes."""
         self.host_names = False
-        """Nodes are named as in a cloud: not as their instances, which a provider ID ties them to."""
+        """Whether node names differ from instance names, as in a cloud, so that only the provider ID links them."""
 
     def _node_name(self, instance: str) -> str:
         return f"host-of-{instance}" if self.host_names else instance
@@ -111,7 +115,7 @@ class Machines:
 
 
 class NodesWorld:
-    """`settle` passes virtual seconds."""
+    """A simulated cluster with a node autoscaler. `settle` advances virtual time."""
 
     def __init__(self, world: World) -> None:
         self.world, self.api = world, world.api

@@ -1,4 +1,4 @@
-"""The cluster autoscaler's flags, as its users write them: each works, or is refused by name."""
+"""Tests that each cluster autoscaler flag either works or is rejected with an error that names it."""
 
 import pytest
 

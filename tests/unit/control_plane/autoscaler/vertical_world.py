@@ -1,4 +1,4 @@
-"""A cluster for tests of the vertical autoscaler: an API in memory, and measurements that a test sets."""
+"""A test cluster for the VPA: an in-memory API and usage metrics that the test sets."""
 
 import asyncio
 from typing import Any
@@ -14,7 +14,7 @@ from tests.unit.control_plane.controllers.world import World, deployment
 
 
 class Metrics:
-    """Measurements that a test sets, in the place of metrics.k8s.io."""
+    """A stand-in for metrics.k8s.io that reports the usage a test sets."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -84,7 +84,7 @@ def target(world: World) -> JsonObject:
 
 
 def admitting(world: World, *, heard: bool = True) -> None:
-    """The webhook says that it is there; new pods get what is recommended unless it is not `heard`."""
+    """Renew the admission webhook's Lease and, if `heard`, apply recommendations to new pods."""
     spec = {"renewTime": rfc3339_micro(world.host.clock.now() + 3600)}
     world.api.put(
         "leases", {"metadata": {"name": "vpa-admission-controller", "namespace": "kube-system"}, "spec": spec}

@@ -1,4 +1,4 @@
-"""A whole control plane in one process on virtual time: store, API server, and all controllers of this package."""
+"""A whole control plane in one process on virtual time: etcd, API servers and the controllers."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ from tests.unit.prepared_store import PreparedStores
 ADMIN = User("admin", ("system:masters",))
 MANAGER = User("system:kube-controller-manager", ("system:authenticated",))
 ADMIN_API, MANAGER_API = "api:6444", "api:6445"
-"""Two servers on one store: the controllers' own knows them by name, so that their roles are tested too."""
+"""Two API servers on one etcd. The second treats callers as the controller manager, so its RBAC is tested too."""
 
 _STORES = PreparedStores()
 
 
 class Cluster:
     def __init__(self, host: Host, client: Client, network: MemoryNetwork, **options: Any) -> None:
-        """`options` are its API servers'."""
+        """Create the cluster, passing `options` to its API servers."""
         self.host = host
         self.client = client
         self.network = network
@@ -50,7 +50,7 @@ class Cluster:
         return task
 
     async def serve(self, address: str, user: User) -> Client:
-        """Another API server on the store, which takes everybody for `user`; gives a client of it."""
+        """Start another API server that treats every caller as `user`, and return a client for it."""
         config = ApiConfig(etcd_servers=("store:2379",), listen_grpc=(address,), **self._options)
         server = ApiServer(config, self.host, self.network.host("api"), trusted=user)
         self.servers.append(asyncio.get_running_loop().create_task(server.run()))
@@ -58,7 +58,7 @@ class Cluster:
         return Client(self.network.host("one"), [address])
 
     def controllers(self, *names: str, **options: Any) -> ControllerManager:
-        """Service accounts are always made: without them there are no pods."""
+        """Start the named controllers plus the service account controller, which pods depend on."""
         names = (*names, "serviceaccount-controller") if names else ()
         options = {"leader_elect": False, "controllers": names or ("*",), **options}
         config = Config(api_servers=(MANAGER_API,), **options)
@@ -68,7 +68,7 @@ class Cluster:
         return manager
 
     async def crash(self, manager: ControllerManager) -> None:
-        """As kill -9: it cannot say goodbye."""
+        """Kill a controller manager as kill -9 would, with no chance to clean up."""
         host, task = self._managers[manager]
         self.network.crash(host)
         self.tasks.remove(task)
@@ -115,7 +115,7 @@ class Cluster:
     async def events(self, reason: str) -> list[str]:
         return [each["message"] for each in await self.list("events") if each["reason"] == reason]
 
-    # A kubelet and scheduler of few words.
+    # A minimal kubelet and scheduler.
 
     def kubelet(self, *nodes: str) -> None:
         self.start(self._kubelet(nodes))

@@ -1,4 +1,4 @@
-"""A whole cluster that can sign tokens."""
+"""A fixture for a test cluster that can sign service account tokens."""
 
 from __future__ import annotations
 

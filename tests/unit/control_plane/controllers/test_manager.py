@@ -1,4 +1,4 @@
-"""All controllers together on the real API server: the life of an application, and a leader that dies."""
+"""Tests for all controllers together against the real API server: an application's lifecycle and leader failover."""
 
 from pathlib import Path
 
@@ -69,7 +69,7 @@ async def test_application_rolls_out_end_to_end_with_all_controllers(cluster: Cl
 
 
 async def versions(cluster: Cluster) -> dict[str, str]:
-    """Every object there is but Events, which end by themselves."""
+    """Return the resourceVersion of every object except Events, which expire on their own."""
     return {
         f"{kind.plural} {meta.key(obj)}": meta.resource_version(obj)
         for kind in (await discover(cluster.client)).resources

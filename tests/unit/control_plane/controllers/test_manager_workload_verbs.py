@@ -1,5 +1,6 @@
-"""What clients do to workloads while their controllers are at work: every verb, /status and /scale, and what a watch
-tells of it. After upstream's conformance tests of `test/e2e/apps`."""
+"""Tests for every verb, /status, /scale and watches on workloads while their controllers run.
+They follow upstream's conformance tests in `test/e2e/apps`.
+"""
 
 from __future__ import annotations
 
@@ -83,7 +84,7 @@ async def test_workload_lifecycle_from_creation_to_deletion(cluster: Cluster, *,
 
     change = {"metadata": {"labels": {"patched": "yes"}}}
     await client.patch("web", change, namespace="default", type=PatchType.STRATEGIC)
-    # Of /status, metadata too can be changed, but not the spec.
+    # A write to /status can change metadata, but not the spec.
     found = await client.get("web", namespace="default", subresource="status")
     mine = {"type": "StatusUpdate", "status": "True", "reason": "Test", "message": "by hand"}
     found["status"].setdefault("conditions", []).append(mine)
@@ -136,7 +137,7 @@ async def test_a_scale_is_read_replaced_and_patched(cluster: Cluster, *, resourc
 
 @scene(run)
 async def test_controller_revisions_can_be_created_and_deleted_by_users(cluster: Cluster) -> None:
-    """One that is made by hand stays beside its like until the DaemonSet changes."""
+    """A manually created revision stays next to its duplicate until the DaemonSet changes."""
     await started(cluster)
     await cluster.create("daemonsets.apps", workload("daemonsets.apps"))
     await cluster.settle(5)

@@ -1,4 +1,4 @@
-"""The workloads' controllers on a whole API server: its rules, roles and defaults."""
+"""Tests for the workload controllers with the real API server's validation, RBAC and defaults."""
 
 from __future__ import annotations
 
@@ -141,7 +141,7 @@ async def test_daemonset_and_replication_controllers_work_with_their_rbac_roles(
 
 @scene(run)
 async def test_revision_annotation_does_not_increment_deployment_generation(cluster: Cluster) -> None:
-    """Not that its controller notes the revision: `rollout status` and GitOps tools compare it."""
+    """`rollout status` and GitOps tools compare the generation, so recording a revision must not change it."""
     cluster.controllers("deployment-controller", "replicaset-controller")
     cluster.kubelet("node-1")
     await cluster.settle()

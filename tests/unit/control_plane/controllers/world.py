@@ -19,7 +19,7 @@ from tests.sim import virtual
 
 
 class World:
-    """`settle` passes virtual seconds; `api` is looked into past the wire."""
+    """A simulated control plane. `settle` advances virtual time, and `api` gives direct access to stored objects."""
 
     def __init__(self, host: Host, api: MemoryApi, client: Client, network: MemoryNetwork) -> None:
         self.host = host
@@ -44,7 +44,7 @@ class World:
 
     @contextlib.contextmanager
     def lag(self, manager: ControllerManager) -> Iterator[None]:
-        """The only controller's watch of pods tells nothing until the end."""
+        """Hold back pod watch events from the manager's only controller until the block ends."""
         [controller] = manager.controllers
         cache = controller._pods  # type: ignore[attr-defined]
         events: list[object] = []

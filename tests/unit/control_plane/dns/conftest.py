@@ -1,4 +1,4 @@
-"""What the DNS server asks."""
+"""A fixture with the fake API that the DNS server reads."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What the DNS server tells Prometheus: by CoreDNS' names, labels and buckets, and as many as there were."""
+"""Tests that the DNS server's metrics are accurate and use CoreDNS's names, labels and buckets."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ WEB = "web.default.svc.cluster.local"
 
 
 async def asked(port: int, path: str) -> tuple[int, str]:
-    """In plain HTTP."""
+    """Send a plain HTTP GET request and return the status code and body."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(f"GET {path} HTTP/1.1\r\nConnection: close\r\n\r\n".encode())
     head, _, body = (await reader.read()).decode().partition("\r\n\r\n")
@@ -48,7 +48,7 @@ async def told(dns: Dns) -> Samples:
 
 
 def count(found: Samples, name: str, **labels: str) -> float:
-    """The sum of the samples that have these labels, whatever else they have."""
+    """Return the sum of a metric's samples that have at least these labels."""
     return sum(value for (each, own), value in found.items() if each == name and labels.items() <= own)
 
 

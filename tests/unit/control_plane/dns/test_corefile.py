@@ -1,4 +1,4 @@
-"""The Corefile as people write it, on a server with real sockets and resolvers on loopback."""
+"""Tests for realistic Corefiles, using real sockets and upstream resolvers on loopback."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ SOA = "test. 20 SOA ns.test. root.test. 1 2 3 4 20"
 
 
 class Resolver(asyncio.DatagramProtocol):
-    """Has its address for every name, but for those that begin with `no`."""
+    """A fake upstream resolver that returns `ip` for every name, and NXDOMAIN for names starting with `no`."""
 
     def __init__(self, ip: str) -> None:
         self.ip, self.address, self.rcode = ip, "", RCODE.NOERROR
@@ -94,7 +94,7 @@ async def ask(dns: Dns, name: str, kind: str = "A") -> DNSRecord:
 
 
 async def told(dns: Dns, name: str, kind: str = "A") -> Any:
-    """The records' values, or the response code where that is none of success."""
+    """Query a name and return the record values, or the response code if it is an error."""
     reply = await ask(dns, name, kind)
     return RCODE[reply.header.rcode] if reply.header.rcode else [str(record.rdata) for record in reply.rr]
 
@@ -288,7 +288,7 @@ async def test_templates_answer_for_all_names_that_match(*, api: Any) -> None:
 
 
 class Ahead:
-    """The real clock, which can be put forward."""
+    """A real clock that a test can move forward."""
 
     def __init__(self) -> None:
         self.clock, self.by_s = real_host().clock, 0.0

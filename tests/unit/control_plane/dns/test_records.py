@@ -1,4 +1,4 @@
-"""What the cluster's DNS says of services, endpoints and pods."""
+"""Tests for the DNS records of Services, endpoints and pods."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The DNS server on a real socket: UDP, TCP, changes, forwarding, bad input."""
+"""Tests for the DNS server on a real socket: UDP, TCP, updates, forwarding and bad input."""
 
 from __future__ import annotations
 

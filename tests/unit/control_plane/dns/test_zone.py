@@ -1,4 +1,4 @@
-"""The index from names to records: the same after any changes as built anew."""
+"""Tests that the incrementally updated DNS index equals one built from scratch."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An nginx with servers behind it."""
+"""Fixtures for a real nginx and its backend servers."""
 
 from __future__ import annotations
 

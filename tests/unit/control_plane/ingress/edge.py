@@ -1,4 +1,4 @@
-"""A real nginx by the routes of Ingress objects, before small servers that say what came to them."""
+"""A real nginx configured from Ingress objects, in front of small backends that echo each request."""
 
 from __future__ import annotations
 
@@ -96,7 +96,7 @@ class Answer:
 
     @property
     def who(self) -> str | int:
-        """The Service that answered, or nginx's own status."""
+        """The name of the Service that responded, or the status code if it is not 200."""
         return str(self.said["service"]) if self.status == 200 else self.status
 
 
@@ -121,7 +121,7 @@ class Edge:
         self.refusals = Refusals(self.nginx, lambda found: text(found, resolvers=self.resolvers))
 
     def secrets(self, **pairs: tuple[bytes, bytes]) -> None:
-        """TLS secrets: certificate and key by name."""
+        """Add TLS Secrets, each given as a certificate and key."""
         for name, (certificate, key) in pairs.items():
             self.secret(name, **{"tls.crt": certificate, "tls.key": key})
 
@@ -129,7 +129,7 @@ class Edge:
         self.data[name] = {"data": {key: base64.b64encode(value).decode() for key, value in data.items()}}
 
     def files(self, ingresses: Sequence[JsonObject]) -> dict[SecretFile, str]:
-        """As the controller has them made."""
+        """Write the Secret files that the Ingresses need, as the controller would, and return their paths."""
         wants = {want for item in ingresses for want in routes.wanted_files(item)}
         found = {want: secret_files.content(want, self.data.get(want.secret)) for want in wants}
         return asyncio.run(self.nginx.keep_files(found | {routes.DEFAULT_CERTIFICATE: OWN}))
@@ -203,7 +203,7 @@ def exchange(
 
 @contextlib.contextmanager
 def backends() -> Iterator[dict[str, str]]:
-    """`IP:PORT` of a server for each of SERVICES."""
+    """Run a backend for each of SERVICES, and yield their `IP:PORT` addresses by name."""
     with contextlib.ExitStack() as stack:
         found = {}
         for name in SERVICES:
@@ -226,7 +226,7 @@ def edge(folder: Path, servers: dict[str, str]) -> Iterator[Edge]:
 
 
 def certificate(*names: str, days: float = 1, weak: bool = False) -> tuple[bytes, bytes]:
-    """A certificate of its own for these host names that ends in so many days, and its key, both PEM."""
+    """Return a self-signed certificate for these hosts that expires in `days`, and its key, both as PEM."""
     key = rsa.generate_private_key(65537, 1024) if weak else ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "test")])
     now, day = datetime.datetime.now(datetime.UTC), datetime.timedelta(days=1)

@@ -1,4 +1,4 @@
-"""Ingress objects, shortly written."""
+"""Builders for Ingress objects."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def path(text: str, name: str = "web", kind: str = "Prefix") -> JsonObject:
 def ingress(
     name: str, *rules: tuple[str, list[JsonObject]], age: str = "2026-01-01T00:00:00Z", space: str = "d", **spec: Any
 ) -> JsonObject:
-    """Rules are hosts with their paths; a host without paths has no `http`."""
+    """Build an Ingress. Each rule is a host and its paths; a host without paths gets no `http` field."""
     annotations = spec.pop("annotations", {})
     made = [
         {**({"host": host} if host else {}), **({"http": {"paths": paths}} if paths else {})} for host, paths in rules

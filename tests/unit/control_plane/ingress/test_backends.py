@@ -1,4 +1,4 @@
-"""Ports and addresses behind a Service."""
+"""Tests for resolving a Service to its backend ports and addresses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The controller on a real API server in virtual time: which Ingresses it serves, what it tells of them."""
+"""Tests for which Ingresses the controller serves and the status it reports, against a real API server."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ CLASSES = "ingressclasses.networking.k8s.io"
 
 
 class Recorder(Nginx):
-    """An nginx that only remembers what it was given."""
+    """A fake nginx that records the configuration it is given."""
 
     text = ""
     reloads = 0
@@ -61,7 +61,7 @@ class Edge:
             cluster.start(Ingress(config, cluster.host, client, nginx).run())
 
     async def state(self, name: str = "web") -> tuple[bool, list[JsonObject]]:
-        """Whether its host is served, by all, and its addresses."""
+        """Return whether all replicas serve an Ingress's host, and the addresses in its status."""
         await self.cluster.settle()
         obj = await self.cluster.get(INGRESSES, f"default/{name}")
         served = {f"server_name {name}.test;" in nginx.text for nginx in self.nginx}
@@ -133,7 +133,7 @@ async def test_ingress_is_dropped_when_its_class_is_deleted_or_changes_controlle
 
 @scene(run)
 async def test_classless_ingress_is_served_by_a_later_default_class(cluster: Cluster, edge: Edge) -> None:
-    """Whoever adds an ingress to a running cluster has Ingresses already."""
+    """A cluster may already have Ingresses when an ingress controller is added."""
     await cluster.create(INGRESSES, of_class(None))
     assert await edge.state() == (False, [])
     await cluster.create(CLASSES, ingress_class("late", **{DEFAULT_CLASS: "true"}))

@@ -1,4 +1,4 @@
-"""The audit log of a running server: which events requests leave, by REST and by gRPC, and what is in them."""
+"""Tests for the audit events that a running API server writes for REST and gRPC requests."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def log(tmp_path):
 
 
 async def by_rest(api, http):
-    """Every verb on one ConfigMap."""
+    """Send one REST request per verb for a single ConfigMap."""
     await http.call("POST", CONFIG_MAPS, json=config_map(a="1"))
     await http.call("GET", f"{CONFIG_MAPS}/cm")
     _, listed = await http.call("GET", CONFIG_MAPS)
@@ -71,7 +71,7 @@ def test_each_verb_is_audited_at_the_policy_level(with_rest, log, requests, leve
     rule = {"level": level, "users": ["kubernetes-admin"], "resources": [{"group": "", "resources": ["configmaps"]}]}
     with_rest(requests, **log.options(rule))
     assert {event["level"] for event in log.events(stage=None)} == {level}
-    # A watch's end comes whenever the server notices that its client is gone.
+    # A watch's final event is written only when the server notices the disconnect, so order by arrival.
     received = log.events(stage="RequestReceived")
     ended = {event["auditID"]: event for event in log.events()}
     assert len(received) == len(ended) == len(EXPECTED)
@@ -118,7 +118,7 @@ def test_protobuf_responses_are_logged_as_json(with_rest, log):
 
 
 def test_policy_selects_which_resources_have_bodies_logged(with_rest, log):
-    """As upstream's example does it: Secrets, ConfigMaps and tokens without what is in them."""
+    """As in upstream's example policy, Secrets, ConfigMaps and tokens are logged without their bodies."""
     secrets = [{"group": "", "resources": ["secrets", "configmaps", "serviceaccounts/token"]}]
     options = log.options(
         {"level": "None", "nonResourceURLs": ["/readyz*"]},
@@ -283,7 +283,7 @@ def test_admission_annotations_are_audited(hooked, log):
 
 
 class StillClock(RealClock):
-    """For durations: only the test moves it."""
+    """A clock whose monotonic time advances only when the test sets it."""
 
     now_s = 0.0
 
@@ -364,7 +364,7 @@ def test_event_records_the_authorization_reason(with_api, log):
 
 
 def test_cluster_scoped_resource_is_audited_without_a_namespace(with_api, log):
-    """A call that names one nevertheless escapes no rule by it."""
+    """A request cannot evade a policy rule by naming a namespace anyway."""
 
     async def body(api):
         metadata = {"name": "readers", "namespace": "quiet"}

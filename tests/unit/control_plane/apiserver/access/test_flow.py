@@ -1,4 +1,4 @@
-"""API priority and fairness: which flow a request belongs to, and who gets a seat when there are not enough."""
+"""Tests for API Priority and Fairness: classifying requests and sharing scarce seats."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ PODS = {"resource": "pods", "namespace": "apps"}
 
 
 class NoObjects:
-    """Resources without the flow control kinds: what every cluster starts with is in force."""
+    """A resource registry without the flow control kinds, so that the built-in defaults apply."""
 
     def storage_resource(self, group: str, plural: str) -> None:
         return None
@@ -110,12 +110,12 @@ def test_shuffle_sharding_deals_distinct_queues_deterministically(
 
 
 def play(scene: Callable[[FlowControl], Awaitable[None]], seats: int = 245) -> None:
-    """With one seat a share: global-default has 20 of its own, half of them to lend."""
+    """Run a test in virtual time. By default a share is one seat: global-default has 20 and may lend half."""
     virtual.run(scene(control(seats)))
 
 
 async def fill(flows: FlowControl, user: User) -> list[Flow]:
-    """Requests of a user until there is no seat for another."""
+    """Start requests as `user` until the priority level has no free seat, and return their flows."""
     flow, taken = flows.flow(Action(user, "list", "", "pods")), []
     while flows._has_seat(flow.level):
         await flows.enter(flow)
@@ -177,7 +177,7 @@ async def test_light_user_is_not_starved_by_a_heavy_user(flows: FlowControl) -> 
 
 @scene(play)
 async def test_large_requests_of_one_flow_do_not_take_all_seats_of_a_level(flows: FlowControl) -> None:
-    """As it would with up to ten seats each, and six queues to a hand."""
+    """They would if each request could take ten seats, given a hand size of six queues."""
     level = flows.flow(Action(SOMEBODY, "list", "", "pods")).level
     level.borrowable = 0
     async with asyncio.timeout(1):
@@ -209,7 +209,7 @@ async def test_full_queue_or_wait_timeout_rejects_the_request(flows: FlowControl
 @pytest.mark.parametrize("seed", range(20))
 @scene(play, seats=25)
 async def test_every_seat_is_given_back(flows: FlowControl, *, seed: int) -> None:
-    """Whoever gives up, at whatever moment, and whatever the objects become meanwhile."""
+    """Seats are released however requests time out or are cancelled, even while the configuration changes."""
     rng = random.Random(seed)
     users = [SOMEBODY, NODE, ACCOUNT, MASTER, User("other", SOMEBODY.groups)]
 
@@ -277,7 +277,7 @@ async def test_flow_schema_supports_all_verbs_and_keeps_foreign_conditions(api) 
 
 @scene("with_rest")
 async def test_flow_schemas_and_priority_levels_take_effect(api, http) -> None:
-    """As upstream's test/e2e/apimachinery/flowcontrol.go asks for: answers name the objects that they belong to."""
+    """Response headers carry the UIDs of both objects, as upstream's test/e2e/apimachinery/flowcontrol.go expects."""
     client = api.client()
     schemas = client.resource(flow_defaults.GROUP, "v1", "flowschemas")
     levels = client.resource(flow_defaults.GROUP, "v1", "prioritylevelconfigurations")

@@ -1,4 +1,4 @@
-"""What Prometheus reads of the API server."""
+"""Tests for the API server's Prometheus metrics."""
 
 import asyncio
 from datetime import UTC, datetime
@@ -41,7 +41,7 @@ def test_client_certificate_expiration_histogram():
 
 
 def test_client_certificate_expiry_is_parsed_for_rest_and_grpc():
-    """By REST and by gRPC."""
+    """REST and gRPC provide the expiry time in different formats."""
     issued = Authority.create("test", real_host()).issue("someone", hosts=[], server=False)
     user, ends_s = x509.PemUsers().user(issued.certificate)
     assert user is not None and user.name == "someone"

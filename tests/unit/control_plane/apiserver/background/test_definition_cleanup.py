@@ -1,4 +1,4 @@
-"""Deleted definitions, and the objects that they leave."""
+"""Tests for deleting CRDs and their custom resources."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ async def test_deleting_a_crd_deletes_its_custom_resources_first(api) -> None:
 
 @scene("with_api")
 async def test_crd_is_deleted_regardless_of_status_stored_versions(api) -> None:
-    """None are as good as the one that is stored; one that it has not would not pass an update."""
+    """An empty list defaults to the storage version; an unknown version would fail validation on update."""
     name = "crontabs.stable.example.com"
     await established(api, definition())
     for given, kept in (([], ["v1"]), (["v0"], ["v0"])):

@@ -1,4 +1,4 @@
-"""Definitions in the store become what is served."""
+"""Tests that CRDs stored in etcd become served resources."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Custom resources at the edges: discovery, OpenAPI, tables, media types, rights, apply, several servers."""
+"""Tests for serving custom resources: discovery, OpenAPI, tables, media types, RBAC, apply and multiple servers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What an API server records, read back as a user gets it."""
+"""Tests for the API server's recordings, read back the way a user reads them."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class Recorded:
 
     @contextlib.asynccontextmanager
     async def second(self) -> AsyncIterator[Api]:
-        """Another server on the same store."""
+        """Run a second API server against the same etcd."""
         api, address = self.api, "10.77.2.2:6444"
         config = replace(api.server.config, listen_grpc=(address,), recording_part=f"{self.path}/two")
         serving = api.authority.issue("kube-apiserver", hosts=["10.77.2.2"], server=True)
@@ -64,7 +64,7 @@ Run = Callable[..., None]
 
 @pytest.fixture
 def recorded(tmp_path: Path) -> Run:
-    """In a folder whose name is too long for a socket's address."""
+    """Run a test with recording in a directory whose path is too long for a Unix socket address."""
     path = tmp_path / ("long" * 30)
 
     def run(body: Callable[[Recorded], Awaitable[None]], **options: object) -> None:

@@ -1,4 +1,4 @@
-"""Which API servers live, as each of them tells by the signs in the store."""
+"""Tests for how API servers find their live peers from heartbeats in etcd."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ ROUND_S = 10.0
 
 
 class Shelf:
-    """What the keepers use of the store."""
+    """A fake of the etcd operations that the code under test uses."""
 
     def __init__(self) -> None:
         self.revision = 1

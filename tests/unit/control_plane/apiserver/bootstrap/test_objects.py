@@ -1,4 +1,4 @@
-"""What a new cluster has: its default storage class."""
+"""Tests for the default StorageClass of a new cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Default roles at a start, and those that an earlier release left."""
+"""Tests for the default RBAC roles created at startup, including upgrades from an earlier release."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ async def test_first_release_kubelets_keep_read_access_until_upgraded(api) -> No
     admin = api.client()
     await rbac_objects.ensure(api.server.pipeline)
     await refused(node.nodes.list())
-    # What that release stored: Nodes, and no such role.
+    # Simulate that release's data: Nodes exist, but this role does not.
     await admin.clusterroles.delete(OLDER_AGENTS)
     await api.server.parts.feeder.consistent()
     await rbac_objects.ensure(api.server.pipeline)
@@ -30,7 +30,7 @@ async def test_first_release_kubelets_keep_read_access_until_upgraded(api) -> No
 
 
 def test_a_controller_that_may_list_may_watch() -> None:
-    """Clients ask for lists as watches."""
+    """Clients implement lists as watches."""
     listing = [rule for rules in CONTROLLER_ROLES.values() for rule in rules if "list" in rule["verbs"]]
     assert [rule for rule in listing if "watch" not in rule["verbs"]] == []
 

@@ -1,4 +1,4 @@
-"""What the address objects of Services become at a start."""
+"""Tests for reconciling the IP address objects of Services at startup."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A client that says what it likes over HTTP/1.1."""
+"""A raw HTTP/1.1 client for tests that need to send arbitrary bytes."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ import pytest
 
 
 class Connection:
-    """Of a client that says what it likes, by itself without a certificate."""
+    """A raw client connection, by default without a client certificate."""
 
     def __init__(self, reader, writer):
         self._reader, self.writer = reader, writer
 
     async def answer(self):
-        """(code, headers, body) of the next answer."""
+        """Read the next response and return its status code, headers and body."""
         first, *lines = (await self._reader.readuntil(b"\r\n\r\n")).decode().strip().split("\r\n")
         headers = dict(line.split(": ", 1) for line in lines)
         return int(first.split()[1]), headers, await self._reader.readexactly(int(headers.get("Content-Length", 0)))
@@ -28,7 +28,7 @@ class Connection:
 
 @pytest.fixture
 def with_connections(with_rest, tmp_path):
-    """`with_connections(body)` runs `await body(api, connect)`; `connect(head)` opens a connection that says it."""
+    """`with_connections(body)` runs `await body(api, connect)`; `connect(text)` connects and sends `text`."""
 
     def run(body, **options):
         async def whole(api, http):

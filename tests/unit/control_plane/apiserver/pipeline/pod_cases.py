@@ -1,4 +1,4 @@
-"""Pods with whatever specification a test is about."""
+"""A helper that builds pods with a given spec."""
 
 from __future__ import annotations
 

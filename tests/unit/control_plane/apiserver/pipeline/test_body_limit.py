@@ -1,4 +1,4 @@
-"""How large a body may be, on each wire."""
+"""Tests for the request body size limit of each protocol."""
 
 from __future__ import annotations
 

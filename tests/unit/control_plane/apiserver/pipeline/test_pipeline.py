@@ -1,4 +1,4 @@
-"""REST and gRPC judge alike: who may do a thing is asked about the very object that it is done to."""
+"""Tests that both REST and gRPC authorize a request against the object it actually affects."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.unit.control_plane.apiserver.conftest import API
 
 
 async def may(api, user, **rule):
-    """Everywhere, by a ClusterRole."""
+    """Grant `user` a rule cluster-wide through a ClusterRole."""
     rules = [{"apiGroups": [""], **rule}]
     await api.client().resource(RBAC, "v1", "clusterroles").create(simple("ClusterRole", user, RBAC, rules=rules))
     subject = {"kind": "User", "name": user, "apiGroup": RBAC}
@@ -29,7 +29,7 @@ async def test_create_cannot_bypass_resource_names_authorization(api) -> None:
     await refused(maps.create(simple("ConfigMap", "b")))
     error = await refused(maps.create(simple("ConfigMap", "b"), name="a"), 405)
     assert "a create request must not name the object" in error.message
-    # With a field selector one may list what one may name.
+    # A field selector on the name allows listing an object covered by resourceNames.
     assert (await maps.list(namespace="default", fields="metadata.name=a")).items == []
     request = pb.ListRequest(target=maps.target("a", "default")).SerializeToString()
     await refused(api.client("alice").call("List", request, read=True), 405)
@@ -62,7 +62,7 @@ async def test_node_cannot_create_another_node(api) -> None:
 
 @scene("with_api", kubelet_certificate="node.crt", kubelet_key="node.key")
 async def test_grpc_log_and_exec_reject_targets_other_than_pods(api):
-    """Whatever else a target names would be in the audit log in the pod's place."""
+    """Otherwise the audit log would record that other target instead of the pod."""
     await api.account()
     await api.pods.create(pod())
     target = api.configmaps.target("p", "default")
@@ -75,7 +75,7 @@ async def test_grpc_log_and_exec_reject_targets_other_than_pods(api):
 @pytest.mark.parametrize("key", ["impersonate-user", "impersonate-group", "impersonate-extra-a"])
 @scene("with_api", kubelet_certificate="node.crt", kubelet_key="node.key")
 async def test_impersonation_over_grpc_is_rejected(api, *, key):
-    """Metadata of a call has one value a key, so that groups would get lost: it is refused."""
+    """Call metadata holds one value per key, so groups would be lost."""
     identity = api.authority.issue("kubernetes-admin", organizations=("system:masters",))
     tls = Tls(api.authority.certificate, identity.certificate, identity.key)
     channel = api.network.host("client").dial(API, tls)

@@ -1,4 +1,4 @@
-"""Every verb on kinds that are kept for others: as the conformance suite goes through them."""
+"""Tests for every verb on kinds that are mainly just stored, following the conformance suite."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ STATUSES = {
 @pytest.mark.parametrize("plural", sorted(KINDS.keys() - {"flowschemas"}))
 @scene("with_api")
 async def test_passive_kinds_support_every_verb(api, *, plural) -> None:
-    """Of FlowSchemas the server writes the status, too: see test_flows.py."""
+    """FlowSchemas are excluded because the server also writes their status; see test_flow.py."""
     first = KINDS[plural]("a")
     group, _, version = first["apiVersion"].partition("/")
     resource = api.client().resource(group, version, plural)
@@ -102,7 +102,7 @@ async def test_passive_kinds_support_every_verb(api, *, plural) -> None:
 
 
 async def check_status(resource, obj, status):
-    """An update of the whole leaves status alone; /status takes it, and nothing of the spec."""
+    """Assert that a normal update ignores status, and that /status changes status but not spec."""
     name, space = meta.name(obj), meta.namespace(obj)
     ignored = await resource.update({**obj, "status": status})
     assert ignored["status"] == obj["status"] != status
@@ -115,7 +115,7 @@ async def check_status(resource, obj, status):
 
 
 TOLD = {"flowschemas", "prioritylevelconfigurations", "servicecidrs", "csistoragecapacities"}
-"""Kinds whose deletion is answered by a Status; the others' by the object that went."""
+"""Kinds whose DELETE returns a Status. The others return the deleted object."""
 
 
 @scene("with_rest")
@@ -250,7 +250,7 @@ async def test_json_patch_may_add_to_unset_struct_fields(api) -> None:
 
 @scene("with_api")
 async def test_empty_claim_template_is_returned_with_empty_structs(api) -> None:
-    """As Go writes structs, which it cannot leave out."""
+    """Go's JSON encoder cannot omit empty structs."""
     template = made("resource.k8s.io/v1", "ResourceClaimTemplate", "x", True, spec={})
     created = await api.client().resourceclaimtemplates.create(template)
     assert created["spec"] == {"metadata": {}, "spec": {"devices": {}}}

@@ -1,4 +1,4 @@
-"""Asking a webhook over real TLS: whom it trusts, how it dials, and servers that are away, slow, lie or overflow."""
+"""Tests for the webhook client over real TLS: trust, dialing, and servers that are down, slow or misbehaving."""
 
 from __future__ import annotations
 

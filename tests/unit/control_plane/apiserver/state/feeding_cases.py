@@ -1,4 +1,4 @@
-"""A feeder of one cache on a store behind two addresses."""
+"""Helpers for testing a `Feeder` that fills one watch cache from an etcd with two addresses."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def stored(name: str, size: int = 0) -> bytes:
 
 
 class World:
-    """A store behind the addresses `s1:1` and `s2:1`, and a feeder that reads it."""
+    """An etcd served at `s1:1` and `s2:1`, and a `Feeder` that reads from it."""
 
     def __init__(self) -> None:
         self.host: Host = virtual.virtual_host(asyncio.get_running_loop(), 1)
@@ -42,12 +42,12 @@ class World:
         self.feeder.add(self.cache)
         self.calls: list[str] = []
         self.overwhelming = 1000
-        """How many keys are more than it can give in time."""
+        """Range requests with a limit above this never return."""
         self.meanwhile: Callable[[], Awaitable[None]] | None = None
-        """What happens once, between a read and its answer."""
+        """A callback that runs once, between a read and its response."""
 
     async def serve(self, *, as_etcd: bool = False) -> None:
-        """`as_etcd` it gives as many keys as it is asked for, however large."""
+        """Start serving. With `as_etcd`, ignore `limit_bytes` as real etcd does."""
         methods = self.local.methods()
 
         async def range_(data: bytes, call: Call) -> bytes:

@@ -1,4 +1,4 @@
-"""Discovery in the plain and the aggregated form."""
+"""Tests for legacy and aggregated discovery."""
 
 from __future__ import annotations
 

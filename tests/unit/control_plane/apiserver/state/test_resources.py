@@ -1,4 +1,4 @@
-"""Which resources are served, and in which versions."""
+"""Tests for which resources and versions are served."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Request bodies: every malformed one gets Kubernetes' words, none ends the process."""
+"""Tests that malformed request bodies get Kubernetes' error messages and never crash the process."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A memo is bounded."""
+"""Tests that the memoization cache has a bounded size."""
 
 from argosy.control_plane.apiserver.types.memo import Memo
 

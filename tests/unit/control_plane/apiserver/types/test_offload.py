@@ -1,4 +1,4 @@
-"""Long work beside the loop: whose piece comes next."""
+"""Tests for fair scheduling of expensive work that runs off the event loop."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.scene import real_time, scene
 
 
 def ask(caller, work, size=offload.HUGE_BYTES):
-    """As a request of its own."""
+    """Start a task that offloads `work` as a separate request from `caller`."""
 
     async def request():
         offload.begin(caller)
@@ -34,7 +34,7 @@ async def test_one_callers_long_jobs_do_not_block_other_callers() -> None:
     endless = [ask("jane", is_free.wait) for _ in range(50)]
     for size in (0, offload.LARGE_BYTES, offload.HUGE_BYTES):
         assert await ask("joe", lambda: "done", size) == "done"
-    # Of her own she waits for the long ones only.
+    # The same caller's smaller jobs do not wait for the huge ones either.
     assert await ask("jane", lambda: "short", offload.LARGE_BYTES) == "short"
     assert not any(task.done() for task in endless)
     is_free.set()

@@ -1,4 +1,4 @@
-"""OpenAPI documents: complete in themselves, and read by every kubectl that is installed."""
+"""Tests that the OpenAPI documents are self-contained and readable by the installed kubectl versions."""
 
 import glob
 import json
@@ -91,7 +91,7 @@ DESCRIBED = {
     "connectCoreV1GetNamespacedPodExec": "connect GET requests to exec of Pod",
     "readCoreV1NamespacedPodLog": "read log of the specified Pod",
 }
-"""As kube-apiserver names and describes its operations."""
+"""Operation IDs and descriptions as kube-apiserver publishes them."""
 
 
 def test_operations_and_their_parameters_are_described() -> None:
@@ -272,7 +272,7 @@ def _server() -> Iterator[str]:
 
 
 def _kubectls() -> list[str]:
-    """The oldest and the newest beside the system's own."""
+    """Return the oldest and newest kubectl of the Google Cloud SDK, plus the one on PATH."""
     google = sorted(glob.glob("/usr/lib/google-cloud-sdk/bin/kubectl.1.*"))
     own = shutil.which("kubectl")
     found = [*google[:1], *google[-1:]]

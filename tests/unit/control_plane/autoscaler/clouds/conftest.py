@@ -1,4 +1,4 @@
-"""The clouds' servers on loopback."""
+"""Fixtures that run fake cloud APIs on loopback."""
 
 from __future__ import annotations
 
@@ -17,8 +17,7 @@ from tests.clouds.loopback import NO_LOOKUPS
 
 @pytest.fixture(autouse=True)
 def only_loopback(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Whatever a library or a later version of it wants elsewhere is refused before a name is looked up. The
-    variables that a cloud's configuration sets end with the test."""
+    """Block lookups of any host but 127.0.0.1, and restore the cloud environment variables after the test."""
     real, others = socket.getaddrinfo, []
 
     def guarded(host: str, *more: Any, **named: Any) -> Any:

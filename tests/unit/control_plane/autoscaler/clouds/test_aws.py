@@ -1,4 +1,4 @@
-"""Auto Scaling groups, on moto."""
+"""Tests for AWS Auto Scaling groups, against moto."""
 
 from __future__ import annotations
 

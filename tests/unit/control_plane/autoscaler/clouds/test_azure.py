@@ -1,4 +1,4 @@
-"""Scale sets."""
+"""Tests for Azure virtual machine scale sets."""
 
 from __future__ import annotations
 

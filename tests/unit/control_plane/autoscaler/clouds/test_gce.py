@@ -1,4 +1,4 @@
-"""Managed instance groups."""
+"""Tests for GCE managed instance groups."""
 
 from __future__ import annotations
 

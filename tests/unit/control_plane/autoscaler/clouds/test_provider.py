@@ -1,4 +1,4 @@
-"""What holds in every cloud, through its own library and over its wire."""
+"""Tests for behavior common to all cloud providers, each through its real SDK."""
 
 from __future__ import annotations
 

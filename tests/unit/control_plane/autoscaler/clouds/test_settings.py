@@ -1,4 +1,4 @@
-"""Flags and files that cannot work are told at the start, without a library and without a call."""
+"""Tests that invalid cloud flags and files are reported at startup, without an SDK or an API call."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ def test_missing_extra_error_gives_the_pip_command(
 
 
 def test_importing_cloud_modules_does_not_import_their_sdks() -> None:
-    """That takes seconds, and belongs in the thread that calls it."""
+    """Importing an SDK takes seconds, so it belongs in the thread that uses it."""
     program = (
         "import sys; from argosy.control_plane.autoscaler.clouds import aws, azure, gce;"
         "print(sorted({'botocore', 'google.api_core', 'azure.core'} & set(sys.modules)))"

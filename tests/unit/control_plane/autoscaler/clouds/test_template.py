@@ -1,4 +1,4 @@
-"""What a group's owner writes on it."""
+"""Tests for building a node template from a node group's tags."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Redis for tests in virtual time: lengths that a test sets."""
+"""A fake Redis for virtual-time tests, with queue lengths that the test sets."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ from argosy.control_plane.autoscaler.event_driven.triggers.redis import RedisTri
 
 
 class SetQueues:
-    """The one made last answers for every Redis (conftest.py)."""
+    """Fake Redis queue lengths. conftest.py routes every Redis query to the newest instance."""
 
     current: SetQueues
 
     def __init__(self) -> None:
         self.jobs: int | None = 0
-        """None: it cannot be asked."""
+        """The default queue length, or None if Redis is unreachable."""
         self.others: dict[str, int | None] = {}
-        """The same for lists of these names."""
+        """Overrides of `jobs`, by list name."""
         self.password = ""
         self.meanwhile: Callable[[], object] | None = None
-        """Done once, while the queue is asked."""
+        """A callback that runs once, during the next query."""
         SetQueues.current = self
 
     @classmethod

@@ -1,4 +1,4 @@
-"""How fast an autoscaler changes the number of pods: windows, policies, limits (horizontal_test.go)."""
+"""Tests for HPA scaling behavior: stabilization windows, policies and limits (upstream's horizontal_test.go)."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The horizontal pod autoscaler over an API in memory: what it does to a Deployment, and what it says."""
+"""Tests for how the HPA controller scales a Deployment and reports status, against an in-memory API."""
 
 import asyncio
 from typing import Any, ClassVar
@@ -24,7 +24,7 @@ class SetMetrics(ApiMetrics):
     values: ClassVar[dict[str, int]] = {}
     broken: ClassVar[str] = ""
     asked: ClassVar[list[tuple[str, str]]] = []
-    """Names of metrics, with the container or the labels."""
+    """The metrics requested, each as a name and a container or label selector."""
 
     async def resource(self, namespace: str, selector: str, resource: str, container: str) -> dict[str, PodMetric]:
         if self.broken:
@@ -68,7 +68,7 @@ def autoscaler(name: str = "web", least: int = 1, most: int = 10, *metrics: Json
 
 
 def started_long_ago(world: World) -> None:
-    """All pods, so that their CPU counts."""
+    """Move every pod's start time into the past, so that its CPU usage counts."""
     for pod in world.api.all("pods"):
         world.api.change("pods", meta.key(pod), {"status": {"startTime": rfc3339(world.host.clock.now() - 900)}})
 

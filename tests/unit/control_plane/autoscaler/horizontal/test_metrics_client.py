@@ -1,4 +1,4 @@
-"""What the autoscaler makes of the metrics APIs' answers: of one container's, of pods', of those that are no good."""
+"""Tests for how the HPA interprets metrics API responses, including invalid ones."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ STALE = f"are stale: the newest is from {OLD}"
 
 
 class Answers:
-    """A client whose every answer has the same items; notes what it is asked."""
+    """A fake client that always returns the same items and records its requests."""
 
     def __init__(self, *items: JsonObject) -> None:
         self.items = list(items)
@@ -47,7 +47,7 @@ def metrics(*items: JsonObject) -> tuple[ApiMetrics, Answers]:
 
 
 def measured(name: str, timestamp: str = FRESH, window: str = "15s", **cpu: str) -> JsonObject:
-    """A PodMetrics; `cpu` is by container."""
+    """Build a PodMetrics object. `cpu` maps container names to usage."""
     containers = [{"name": container, "usage": {"cpu": used}} for container, used in cpu.items()]
     return {"metadata": {"name": name}, "timestamp": timestamp, "window": window, "containers": containers}
 

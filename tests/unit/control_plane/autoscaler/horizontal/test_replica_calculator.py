@@ -1,4 +1,4 @@
-"""How many pods a metric asks for: cases of upstream (replica_calculator_test.go), and what must hold always."""
+"""Tests for the HPA's replica calculation: cases from upstream's replica_calculator_test.go, and invariants."""
 
 from typing import Any
 
@@ -33,7 +33,7 @@ def pod(
     request: str = "1",
     **more: Any,
 ) -> JsonObject:
-    """`started` seconds ago; ready since 3 s after its start."""
+    """Build a pod that started `started` seconds ago and whose readiness last changed 3 s later."""
     changed = rfc3339(NOW - started + 3)
     resources = {"requests": {"cpu": request, "memory": "100Mi"}} if request else {}
     return {

@@ -1,4 +1,4 @@
-"""Groups that failed are left alone, longer each time."""
+"""Tests for the increasing backoff of node groups that failed."""
 
 from argosy.control_plane.autoscaler.nodes.backoff import Backoff
 from tests.unit.control_plane.autoscaler.nodes_world import SETTINGS

@@ -1,4 +1,4 @@
-"""Nodes that are to come, those on their way out, and how many may be unready."""
+"""Tests for tracking upcoming nodes, nodes being removed, and the limit on unready nodes."""
 
 from argosy.control_plane.autoscaler.nodes.cluster_state import ClusterStateRegistry, is_healthy
 from argosy.control_plane.autoscaler.nodes.down import scale_down

@@ -1,4 +1,4 @@
-"""The node autoscaler as a whole, in virtual time: what becomes of the cluster, and what is said."""
+"""Tests for the whole node autoscaler in virtual time: its effect on the cluster and what it reports."""
 
 import pytest
 import yaml
@@ -44,7 +44,7 @@ async def test_unneeded_nodes_are_scaled_down_to_zero(cluster: NodesWorld) -> No
 
 @scene(run)
 async def test_new_nodes_are_kept_while_they_have_the_not_ready_taint(cluster: NodesWorld) -> None:
-    """The node controller takes their taint off when it has seen that they are ready."""
+    """The node controller removes the taint only after it has seen the node become ready."""
     cluster.machines.taints = [{"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}]
     cluster.begin(group("small"), scale_down_unneeded_time=3, scale_down_delay_after_add=3)
     cluster.pods(3)

@@ -1,4 +1,4 @@
-"""What a provider says of one group holds instead of the flags."""
+"""Tests that a provider's per-group options override the flags."""
 
 from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Group, impossible
 from tests.scene import scene

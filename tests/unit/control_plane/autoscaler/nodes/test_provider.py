@@ -1,4 +1,4 @@
-"""Groups that cannot be, whatever a provider says."""
+"""Tests for rejecting invalid node groups from a provider."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The flags that say where nodes come from."""
+"""Tests for the flags that select the node provider."""
 
 import pytest
 

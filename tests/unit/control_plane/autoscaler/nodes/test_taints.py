@@ -1,4 +1,4 @@
-"""Nodes that are not ready for pods yet, or not just now."""
+"""Tests for taints that mark nodes as starting up or temporarily unavailable."""
 
 from typing import Any
 

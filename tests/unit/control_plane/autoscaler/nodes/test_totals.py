@@ -1,4 +1,4 @@
-"""Limits on what all nodes have together."""
+"""Tests for cluster-wide limits on nodes and their resources."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Upstream's definitions alone, without the flag that has Argosy serve them and without upstream's controllers."""
+"""Tests for KEDA and VPA objects whose CRDs are installed but that no controller handles."""
 
 from typing import Any
 
@@ -41,7 +41,7 @@ def condition(world: World, resource: str, type_: str) -> JsonObject | None:
 async def test_object_without_a_controller_gets_a_not_served_condition(
     world: World, *, resource: str, item: JsonObject, type_: str, what_helps: str
 ) -> None:
-    """The autoscalers as they are without flags."""
+    """The autoscalers run with their default flags."""
     world.start(AutoscalerManager(Config(api_servers=("api:6444",)), world.host, world.client).run())
     world.api.put(resource, item)
     await world.settle(30)
@@ -58,7 +58,7 @@ async def test_object_without_a_controller_gets_a_not_served_condition(
 
 @scene(run)
 async def test_object_with_a_controller_is_not_marked_not_served(world: World) -> None:
-    """KEDA's operator, upstream's recommender, or Argosy's own."""
+    """The controller may be KEDA's operator, upstream's recommender or Argosy's own."""
     begin(world, keda_scaling=True)
     for resource, item in NEW:
         told = {"status": {"conditions": [{"type": "LowConfidence", "status": "True"}]}}

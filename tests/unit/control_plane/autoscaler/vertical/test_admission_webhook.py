@@ -1,4 +1,4 @@
-"""The admission webhook: reviews that it answers, and such as are none."""
+"""Tests for the VPA admission webhook with valid and malformed reviews."""
 
 import base64
 import json

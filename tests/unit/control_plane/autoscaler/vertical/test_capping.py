@@ -1,4 +1,6 @@
-"""What a pod gets of a recommendation within LimitRanges, policies and its own limits; nobody is evicted for more."""
+"""Tests for capping recommendations by LimitRanges, policies and limits, and for not evicting pods that cannot get
+more.
+"""
 
 from typing import Any
 
@@ -23,7 +25,7 @@ def pod(*containers: JsonObject, **annotations: str) -> JsonObject:
 
 
 def autoscaler(*cpus: str, **policy: Any) -> JsonObject:
-    """It recommends just these, for c0, c1, …"""
+    """Build a VPA that recommends exactly these CPU values for containers c0, c1 and so on."""
     recommended = [
         {"containerName": f"c{index}", **{part: {"cpu": cpu} for part in ("lowerBound", "target", "upperBound")}}
         for index, cpu in enumerate(cpus)
@@ -39,7 +41,7 @@ def limit_range(kind: str, **bounds: JsonObject) -> JsonObject:
 
 
 ASKED = {"requests": {"cpu": "100m"}, "limits": {"cpu": "300m"}}
-"""Three times the request: a limit of 300m is a request of 100m."""
+"""Resources whose limit is three times the request."""
 
 
 @pytest.mark.parametrize(
@@ -76,7 +78,7 @@ def test_container_without_a_recommendation_counts_toward_the_pod_limit() -> Non
 
 
 def test_requests_only_pod_at_its_limit_is_not_evicted() -> None:
-    """A busy container at its limit is thought to need 15 % more, which only a higher limit could give."""
+    """A container at its limit is recommended 15 % more, which only a higher limit could provide."""
     full = {"requests": {"cpu": "100m"}, "limits": {"cpu": "100m"}}
     made, wish = pod(full), autoscaler("115m", controlledValues="RequestsOnly")
     found = fit(made, wish, ())

@@ -1,4 +1,4 @@
-"""What is counted of the use of containers, and what is not."""
+"""Tests for which container usage samples the VPA counts."""
 
 import math
 from typing import Any

@@ -1,4 +1,4 @@
-"""The histogram that forgets: percentiles, half-lives, checkpoints."""
+"""Tests for the decaying histogram: percentiles, half-lives and checkpoints."""
 
 import math
 

@@ -1,4 +1,4 @@
-"""What a new pod gets of a recommendation."""
+"""Tests for applying a recommendation to a new pod."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""From what was used to what is recommended, within policies."""
+"""Tests for computing recommendations from usage, within resource policies."""
 
 from argosy.control_plane.autoscaler.vertical.container_usage import Aggregate, Container
 from argosy.control_plane.autoscaler.vertical.recommendation import (
@@ -13,7 +13,7 @@ NOW = 1_700_000_000.0
 
 
 def measured(cores: float, memory: float, days: float) -> Aggregate:
-    """Steady usage, measured once a minute."""
+    """Return an aggregate of steady usage, sampled once a minute."""
     aggregate, container = Aggregate(), Container()
     for minute in range(int(days * 1440) + 1):
         container.add_cpu(aggregate, cores, 1.0, NOW + minute * 60)

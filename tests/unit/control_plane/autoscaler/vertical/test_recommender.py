@@ -1,4 +1,4 @@
-"""The recommender over an API in memory: recommendations, checkpoints, and what it refuses."""
+"""Tests for the VPA recommender against an in-memory API: recommendations, checkpoints and rejected VPAs."""
 
 import asyncio
 from typing import Any
@@ -137,7 +137,7 @@ async def test_vpa_for_another_recommender_is_ignored(world: World) -> None:
 
 @scene(run)
 async def test_older_of_two_overlapping_vpas_controls_the_pods(world: World) -> None:
-    """What one evicts for, the other would give them: they would never end."""
+    """Otherwise each would undo the other's resources, and evictions would never end."""
     await started(world, 4, (MeasuredRecommender, Updater))
     admitting(world)
     world.api.put("verticalpodautoscalers", autoscaler("Recreate"))

@@ -1,4 +1,4 @@
-"""Looking for a target is done once, however many pods ask for it."""
+"""Tests that a VPA's target is looked up once, however many pods need it."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Which pods are changed first, and how: in place, later, or by an eviction."""
+"""Tests for which pods are updated first, and whether in place, later or by eviction."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Which pods the vertical autoscaler evicts, how many at a time, and when none."""
+"""Tests for which pods the VPA updater evicts, how many at a time, and when it holds back."""
 
 import pytest
 
@@ -82,7 +82,7 @@ async def test_no_pod_is_evicted_while_the_admission_webhook_is_down(world: Worl
 
 @scene(run)
 async def test_no_pod_is_evicted_when_the_webhook_leaves_new_pods_unchanged(world: World) -> None:
-    """Else the new pods would be as far from the recommendation, and evicted again, for ever."""
+    """Otherwise the replacement pods would miss the recommendation too, and be evicted forever."""
     await started(world, 4, (MeasuredRecommender, Updater))
     admitting(world, heard=False)
     world.api.put("verticalpodautoscalers", autoscaler("Recreate"))
@@ -101,7 +101,7 @@ async def test_no_pod_is_evicted_when_the_webhook_leaves_new_pods_unchanged(worl
 @pytest.mark.parametrize("mode", ["Recreate", "InPlaceOrRecreate"])
 @scene(run)
 async def test_unready_pods_are_all_updated_at_once(world: World, *, mode: str) -> None:
-    """All run out of memory again and again: none is ready, and none will be until it gets more."""
+    """When every pod keeps running out of memory, none becomes ready until it gets more."""
     await started(world, 3, (MeasuredRecommender, Updater))
     admitting(world)
     for item in world.api.all("pods"):

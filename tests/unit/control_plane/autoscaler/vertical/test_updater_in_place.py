@@ -1,4 +1,4 @@
-"""The vertical autoscaler's mode InPlaceOrRecreate: who is resized, who waits, and who is evicted after all."""
+"""Tests for the VPA's InPlaceOrRecreate mode: which pods are resized, wait, or are evicted."""
 
 from typing import Any
 
@@ -118,7 +118,7 @@ async def test_in_place_alone_never_evicts(world: World, *, reason: str) -> None
     await world.settle(3900)
     assert (resizes(world), evictions(world)) == (1, 0), "the node's refusal is remembered"
     metrics.cpu = "150m"
-    await world.settle(12 * 3600)  # until nine tenths of what was measured are less
+    await world.settle(12 * 3600)  # until the 90th percentile has dropped
     assert evictions(world) == 0
     assert (resizes(world) > 1) is (reason == "Infeasible"), "tried again when less is recommended"
 

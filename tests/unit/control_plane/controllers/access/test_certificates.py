@@ -1,4 +1,4 @@
-"""Certificates of nodes, on the real API server: who gets one, and for which names."""
+"""Tests for approving and signing node certificates, against the real API server."""
 
 import base64
 import ipaddress
@@ -95,7 +95,7 @@ async def test_a_nodes_client_certificate_is_approved_and_signed(cluster: Cluste
 
 @scene(world.run)
 async def test_pending_csr_is_deleted_after_a_day(small: World) -> None:
-    """Without an API server, which would have much to do in a day."""
+    """This uses the in-memory API, because a real API server would do much work in a simulated day."""
     small.controllers("certificatesigningrequest-controller")
     pem = csr("a", "system:node:a", organization="system:masters")
     await small.client.resource("certificates.k8s.io", "v1", "certificatesigningrequests").create(
@@ -132,11 +132,11 @@ def node(name: str, *addresses: str, ready: bool = True) -> JsonObject:
 
 
 NODE = node("a", "10.77.3.1", "10.96.0.1", "kubernetes.default.svc", "127.0.0.1")
-"""Its addresses are what it says of itself."""
+"""A node whose addresses are self-reported."""
 
 
 def serving(hosts: tuple[str, ...], seen: str = "10.77.3.1", username: str = "system:node:a") -> JsonObject:
-    """A request of node a, which the API server saw come from `seen`."""
+    """Build a serving CSR for node a, which the API server received from the address `seen`."""
     pem = csr("r", "system:node:a", hosts=hosts)
     extra = {certificate_requests.ADDRESS: [seen]}
     return request("r", signing.SERVING_KUBELET, pem, SERVER_USAGES, username=username, extra=extra)
@@ -178,14 +178,14 @@ def test_serving_csr_must_be_for_the_requesting_node(
 def test_serving_certificate_names_only_the_observed_node_address(
     asked: tuple[str, ...], seen: str, others: tuple[JsonObject, ...], named: list[str]
 ) -> None:
-    """Not a Service's, the API server's, another node's, or the machine itself."""
+    """It never names a Service's, the API server's, another node's or a loopback address."""
     obj = serving(asked, seen)
     assert signing.proven_addresses(obj, signing.parse(obj), (NODE, *others), {"10.77.2.1"}) == named
 
 
 @scene(run)
 async def test_a_node_gets_no_certificate_that_passes_for_the_api_server(cluster: Cluster, *, tmp_path: Path) -> None:
-    """What a person approves names all that was asked."""
+    """A manually approved certificate does include every requested name."""
     cluster.controllers("certificatesigningrequest-controller", **authority(cluster, tmp_path))
     user = User("system:node:evil", ("system:nodes",), extra={certificate_requests.ADDRESS: ("10.77.3.9",)})
     evil = await cluster.serve("api:6446", user)
@@ -229,7 +229,7 @@ async def test_serving_certificate_excludes_a_load_balancer_address(cluster: Clu
 
 @pytest.mark.parametrize("signer", [signing.SERVING_KUBELET, signing.CLIENT_KUBELET])
 def test_csr_with_several_common_names_is_rejected(signer: str) -> None:
-    """Clients without a DNS name to look at compare each common name."""
+    """Without a DNS name to check, clients compare every common name."""
     names = [(NameOID.ORGANIZATION_NAME, "system:nodes"), (NameOID.COMMON_NAME, "system:node:a")]
     subject = x509.Name([x509.NameAttribute(*item) for item in (*names, (NameOID.COMMON_NAME, "kubernetes"))])
     builder = x509.CertificateSigningRequestBuilder().subject_name(subject)

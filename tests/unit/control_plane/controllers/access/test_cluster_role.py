@@ -1,4 +1,4 @@
-"""Aggregated roles, on the real API server."""
+"""Tests for ClusterRole aggregation, against the real API server."""
 
 from argosy.objects.types import JsonObject
 from tests.scene import scene

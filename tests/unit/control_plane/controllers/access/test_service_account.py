@@ -1,4 +1,4 @@
-"""Service accounts, their tokens and the root CA that is published beside them."""
+"""Tests for service accounts, their tokens and the published root CA."""
 
 import base64
 from pathlib import Path

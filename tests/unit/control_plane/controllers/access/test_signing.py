@@ -1,4 +1,4 @@
-"""Certificates that the cluster signs: whoever asks with the usages of a signer can log in with the answer."""
+"""Tests that certificates signed by the cluster work for the usages that their signer allows."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def test_signed_client_certificate_authenticates_over_tls(tmp_path: Path, usages
 
 
 def test_signed_certificate_has_the_requested_usages_in_upstream_form() -> None:
-    """As upstream writes it: no empty key usage, purposes in one order and once, the authority's own identifier."""
+    """There is no empty key usage, and extended key usages are ordered and listed once."""
     authority = pki.Authority.create("ca", HOST)
     signer = signing.Signer(authority.certificate, authority.identity.key, HOST)
     csr = pki.certificate_request(pki.private_key(), "jane")
@@ -61,7 +61,7 @@ def test_signed_certificate_has_the_requested_usages_in_upstream_form() -> None:
 
 
 def _authority_with(identifier: x509.SubjectKeyIdentifier | None) -> tuple[bytes, bytes]:
-    """An authority that another tool made: its key's identifier is whatever that tool took."""
+    """Return the certificate and key of a CA with an arbitrary subject key identifier, as other tools create."""
     made = pki.Authority.create("other", HOST)
     own = x509.load_pem_x509_certificate(made.certificate)
     key = serialization.load_pem_private_key(made.identity.key, None)

@@ -1,4 +1,4 @@
-"""Which pods go first when there are too many."""
+"""Tests for the order in which surplus pods are deleted."""
 
 from argosy.control_plane.controllers.common.pod_deletion_order import DELETION_COST, deletion_order
 from argosy.objects import meta

@@ -1,4 +1,4 @@
-"""What controllers read from a pod, and the conditions that they write."""
+"""Tests for the pod status that controllers read and the conditions they write."""
 
 from typing import Any
 

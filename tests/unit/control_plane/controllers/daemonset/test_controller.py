@@ -1,4 +1,4 @@
-"""DaemonSet: a pod on each node that fits, and only there; updates node by node."""
+"""Tests for the DaemonSet controller: one pod per eligible node, and rolling updates."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def one(world: World, name: str = "agent") -> JsonObject:
 
 
 def places(world: World) -> dict[str, str]:
-    """Node → image, of the pods that stay."""
+    """Return the image of each pod that is not terminating, keyed by node."""
     return {
         daemon_pods.target_node(each): meta.spec(each)["containers"][0]["image"]
         for each in world.api.all("pods")

@@ -1,4 +1,4 @@
-"""How many nodes an update takes at once."""
+"""Tests for how many nodes a DaemonSet updates at once."""
 
 from __future__ import annotations
 

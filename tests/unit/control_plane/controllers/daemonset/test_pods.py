@@ -1,4 +1,4 @@
-"""Which nodes a DaemonSet's pods fit, and what they tolerate."""
+"""Tests for which nodes a DaemonSet's pods fit, and their tolerations."""
 
 from __future__ import annotations
 

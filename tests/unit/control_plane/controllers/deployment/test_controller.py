@@ -1,4 +1,4 @@
-"""Deployments end to end over an API in memory: rollouts, undo, pause, recreate, deadlines, history."""
+"""Tests for Deployments against an in-memory API: rollouts, undo, pause, recreate, deadlines and history."""
 
 from typing import Any
 
@@ -21,7 +21,7 @@ def one(world: World) -> JsonObject:
 
 
 def sizes(world: World) -> dict[str, int]:
-    """Wanted pods by image."""
+    """Return the desired replica count for each image."""
     result: dict[str, int] = {}
     for each in world.api.all("replicasets"):
         image = each["spec"]["template"]["spec"]["containers"][0]["image"]

@@ -40,7 +40,7 @@ def change(world: World, **spec: Any) -> None:
 
 
 def disturb(world: World, choice: random.Random) -> None:
-    """One of the things that people and machines do."""
+    """Make one random change to the Deployment, or delete some of its pods."""
     match choice.randrange(7):
         case 0 | 1:
             change(world, template=template(choice.choice(("app:1", "app:2", "app:3", "bad"))))

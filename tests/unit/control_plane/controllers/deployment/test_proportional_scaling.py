@@ -1,4 +1,4 @@
-"""A Deployment that is scaled in the middle of a rollout."""
+"""Tests for scaling a Deployment in the middle of a rollout."""
 
 from tests.scene import scene
 from tests.unit.control_plane.controllers.deployment.test_controller import set_image, sizes, started

@@ -1,4 +1,4 @@
-"""Going back to an earlier revision by an annotation."""
+"""Tests for rolling a Deployment back through the rollback annotation."""
 
 from argosy.control_plane.controllers.deployment import replica_sets
 from argosy.objects import meta
@@ -8,7 +8,7 @@ from tests.unit.control_plane.controllers.world import World, run
 
 
 async def ask_to_go_back(world: World, revision: str) -> list[str]:
-    """By annotation, as the first clients did; gives what became of it."""
+    """Request a rollback by annotation, as early clients did, and return the resulting Events."""
     change = {"metadata": {"annotations": {replica_sets.ROLLBACK_TO: revision}}}
     world.api.change("deployments", "default/web", change)
     await world.settle(30)

@@ -1,4 +1,4 @@
-"""Which ReplicaSets a rollout scales, and how far: those that are taken down first, and those that stay."""
+"""Tests for which ReplicaSets a rolling update scales, in what order and how far."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 Size = tuple[int, int]
-"""Pods that a ReplicaSet wants, and those of them that are available."""
+"""A ReplicaSet's desired and available replica counts."""
 
 
 def deployment(replicas: int, surge: int, unavailable: int) -> JsonObject:
@@ -26,7 +26,7 @@ def replica_set(name: str, size: Size) -> JsonObject:
 @pytest.mark.parametrize(
     ("unavailable", "old", "new", "expected"),
     [
-        (0, [(10, 10)], (0, 0), [10]),  # all have to be available, and nobody stands in for them yet
+        (0, [(10, 10)], (0, 0), [10]),  # all must stay available, and there are no new pods yet
         (2, [(10, 10)], (0, 0), [8]),
         (2, [(8, 8)], (5, 5), [3]),  # available new pods stand in for old ones
         (2, [(8, 8)], (5, 0), [8]),  # new pods that do not start cost no old ones

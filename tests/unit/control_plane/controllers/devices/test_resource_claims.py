@@ -1,4 +1,4 @@
-"""Claims that are made for pods, reserved for them, and counted by quotas."""
+"""Tests for creating and reserving ResourceClaims for pods, and counting them in quotas."""
 
 import pytest
 

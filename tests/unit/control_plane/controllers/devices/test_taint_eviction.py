@@ -1,4 +1,4 @@
-"""Pods go when their devices get a taint that they do not tolerate."""
+"""Tests that pods are evicted when their devices get a taint they do not tolerate."""
 
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject

@@ -1,4 +1,4 @@
-"""Whose pods a budget counts, what an eviction says, and what becomes of disruptions that do not happen."""
+"""Tests for PDBs: which pods count, eviction responses, and disruptions that never happen."""
 
 from typing import Any
 
@@ -74,7 +74,7 @@ async def test_eviction_respects_the_pdb_and_fails_with_multiple_pdbs(cluster: C
         await cluster.patch("pods", f"default/{name}", {"status": RUNNING}, "status")
     await cluster.create(BUDGETS, budget(minAvailable=1))
     await cluster.settle(5)
-    # What was evicted is taken off at once, also when an administrator says so by /status.
+    # Pods in disruptedPods are subtracted at once, even if an admin adds them through /status.
     now = rfc3339(cluster.host.clock.now())
     await cluster.patch(BUDGETS, "default/web", {"status": {"disruptedPods": {"b": now}}}, "status")
     await cluster.settle(5)
@@ -100,7 +100,7 @@ async def test_eviction_respects_the_pdb_and_fails_with_multiple_pdbs(cluster: C
 async def test_unhealthy_pod_eviction_follows_the_pdb_policy(
     cluster: Cluster, *, policy: str | None, goes: bool
 ) -> None:
-    """Of a guarded application that is disrupted already they go only when the budget says so."""
+    """If the application is already disrupted, unhealthy pods can be evicted only if the policy allows it."""
     cluster.controllers("disruption-controller")
     await cluster.settle(1)
     for name, ready in (("good", True), ("bad", False)):

@@ -1,4 +1,4 @@
-"""How many pods an owner of any kind wants."""
+"""Tests for finding the desired replica count of a pod owner of any kind."""
 
 import pytest
 
@@ -13,7 +13,7 @@ BUDGETS = "poddisruptionbudgets.policy"
 
 
 async def owned(cluster: Cluster, owner: JsonObject, *names: str, ready: bool = True) -> None:
-    """Running pods that `owner` controls."""
+    """Create running pods controlled by `owner`."""
     for name in names:
         made = pod(name, node="a", metadata={"ownerReferences": [meta.owner_reference(owner)]})
         await cluster.create("pods", made)

@@ -1,4 +1,4 @@
-"""Garbage collection against the real API server on a store in memory."""
+"""Tests for garbage collection, against the real API server with an in-memory etcd."""
 
 from typing import Any
 
@@ -26,7 +26,7 @@ async def names(cluster: Cluster, namespace: str = "default") -> list[str]:
 
 
 async def family(cluster: Cluster) -> tuple[JsonObject, JsonObject, JsonObject]:
-    """Grandparent, parent and child."""
+    """Create a chain of three ConfigMaps: grandparent, parent and child."""
     top = await cluster.create("configmaps", config_map("top"))
     middle = await cluster.create("configmaps", config_map("middle", top))
     return top, middle, await cluster.create("configmaps", config_map("leaf", middle))

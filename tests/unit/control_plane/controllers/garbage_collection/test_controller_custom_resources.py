@@ -1,4 +1,4 @@
-"""Custom resources in the hands of the controllers that know every resource: garbage collection and namespaces."""
+"""Tests for custom resources in the garbage collector and the namespace controller."""
 
 import itertools
 from typing import Any

@@ -1,4 +1,4 @@
-"""Pods that nobody will ever clean up."""
+"""Tests for the pod garbage collector, which deletes pods that nothing else cleans up."""
 
 from argosy.objects import conditions, meta
 from tests.scene import scene

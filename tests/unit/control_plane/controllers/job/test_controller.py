@@ -1,4 +1,4 @@
-"""Jobs on the real API server: completion, failure, limits, suspension, and that every pod counts once."""
+"""Tests for Jobs against the real API server: completion, failure, limits, suspension and exact pod counts."""
 
 import asyncio
 import itertools
@@ -199,7 +199,7 @@ async def test_deleting_a_job_removes_the_tracking_finalizer_from_its_pods(clust
 
 @scene(run)
 async def test_recreated_job_does_not_inherit_failures_or_backoff(cluster: Cluster) -> None:
-    """Its failures, pauses and pods are not its predecessor's."""
+    """A new Job with the same name starts with no failures, backoff or pods."""
     cluster.controllers("job-controller", "garbage-collector-controller")
     kubelet = Kubelet(cluster)
     kubelet.exit_code = lambda _pod: 1
@@ -271,7 +271,7 @@ async def test_pod_creation_failures_are_reported_and_retried(cluster: Cluster) 
 @pytest.mark.parametrize("after_s", [0.3, 2.1, 3.0, 3.4, 4.0, 5.2])
 @scene(run)
 async def test_controller_crashes_neither_lose_nor_double_count_pods(cluster: Cluster, *, after_s: float) -> None:
-    """Its successor counts on: no pod is missed, none is counted twice, none is held for ever."""
+    """The next controller continues the count and removes every tracking finalizer."""
     codes = iter([1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0])
     Kubelet(cluster).exit_code = lambda _pod: next(codes, 0)
     first = cluster.controllers("job-controller")
@@ -289,7 +289,7 @@ async def test_controller_crashes_neither_lose_nor_double_count_pods(cluster: Cl
 
 @scene(run)
 async def test_job_completes_despite_failed_api_writes(cluster: Cluster) -> None:
-    """The controller's API server is cut off between and during its syncs."""
+    """Some of the controller's finalizer patches fail as if the API server were unreachable."""
     manager = cluster.controllers("job-controller")
     Kubelet(cluster)
     await cluster.create(JOBS, job(completions=5, parallelism=2))

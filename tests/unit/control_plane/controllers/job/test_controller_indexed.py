@@ -1,4 +1,4 @@
-"""Indexed Jobs: every index once, limits per index, failure and success policies, elastic Jobs."""
+"""Tests for Indexed Jobs: one completion per index, per-index limits, failure and success policies, and resizing."""
 
 from argosy.control_plane.controllers.job import pods as job_pods
 from argosy.objects import meta

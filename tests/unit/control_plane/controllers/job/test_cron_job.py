@@ -1,4 +1,4 @@
-"""CronJobs on virtual time: each time once, missed times, concurrency, history, zones and what goes wrong."""
+"""Tests for CronJobs in virtual time: schedules, missed runs, concurrency, history, time zones and errors."""
 
 from typing import Any
 
@@ -33,7 +33,7 @@ async def found(cluster: Cluster) -> JsonObject:
 
 
 async def times(cluster: Cluster) -> list[float]:
-    """When the Jobs that are there were due, in minutes of virtual time."""
+    """Return the scheduled time of each existing Job, in minutes of virtual time."""
     names = sorted(meta.name(each) for each in await cluster.list(JOBS))
     return [int(name.rpartition("-")[2]) for name in names]
 
@@ -43,12 +43,12 @@ def minute(cluster: Cluster) -> int:
 
 
 def skip(cluster: Cluster, seconds: float) -> None:
-    """Put the clock forward while nobody is at work: an idle hour is long even when it is virtual."""
+    """Jump the clock forward, because simulating an idle hour is slow even in virtual time."""
     cluster.host.clock.skew_s += seconds
 
 
 def set_clock(cluster: Cluster, time: str) -> None:
-    """Forward to `HH:MM` UTC."""
+    """Move the clock forward to the next `HH:MM` UTC."""
     now = cluster.host.clock.now()
     wanted = parse_rfc3339(f"{rfc3339(now)[:10]}T{time}:00Z")
     skip(cluster, (wanted - now) % (24 * 3600))

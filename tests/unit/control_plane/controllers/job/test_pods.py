@@ -1,4 +1,4 @@
-"""What a Job's pods are called, and when one ended."""
+"""Tests for the names and finish times of a Job's pods."""
 
 from argosy.control_plane.controllers.job import pods as job_pods
 from argosy.objects.times import parse_rfc3339

@@ -1,4 +1,4 @@
-"""Pauses after failures, and what policies make of them."""
+"""Tests for Job backoff and failure policies."""
 
 from argosy.control_plane.controllers.job import policy as job_policy
 from argosy.objects.times import parse_rfc3339

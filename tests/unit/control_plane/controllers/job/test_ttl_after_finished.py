@@ -1,4 +1,4 @@
-"""Finished Jobs go when their time to live is over."""
+"""Tests that finished Jobs are deleted when their TTL expires."""
 
 from argosy.objects import meta
 from tests.scene import scene

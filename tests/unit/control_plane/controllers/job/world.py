@@ -1,4 +1,4 @@
-"""For tests of Jobs: a kubelet whose pods end, with an exit code that the test chooses."""
+"""Helpers for Job tests, including a fake kubelet whose pods exit with a code that the test chooses."""
 
 import asyncio
 from collections.abc import Callable
@@ -16,14 +16,14 @@ CRON_JOBS = "cronjobs.batch"
 
 
 class Kubelet:
-    """Binds pods and runs each for `runs_s`, after which it ends with `exit_code(pod)`; None: it never ends."""
+    """A fake kubelet that runs each pod for `runs_s`, then exits it with `exit_code(pod)`, unless that is None."""
 
     def __init__(self, cluster: Cluster, runs_s: float = 2.0) -> None:
         self.cluster = cluster
         self.runs_s = runs_s
         self.exit_code: Callable[[JsonObject], int | None] = lambda _pod: 0
         self.ends_after_s = 1.0
-        """From a pod's deletion to its end."""
+        """How long a deleted pod takes to terminate."""
         self.most_active = 0
         self._running: set[str] = set()
         cluster.start(self._run())
@@ -107,7 +107,7 @@ async def found(cluster: Cluster, name: str = "work") -> JsonObject:
 
 
 def said(obj: JsonObject) -> dict[str, tuple[str, str]]:
-    """By type of condition: its reason and message, of those that are true."""
+    """Return the reason and message of each true condition, keyed by type."""
     return {
         item["type"]: (item.get("reason", ""), item.get("message", ""))
         for item in meta.status(obj).get("conditions") or ()
@@ -116,6 +116,6 @@ def said(obj: JsonObject) -> dict[str, tuple[str, str]]:
 
 
 def counts(obj: JsonObject) -> tuple[int, int, int]:
-    """(active, succeeded, failed)."""
+    """Return a Job's active, succeeded and failed pod counts."""
     status = meta.status(obj)
     return status.get("active", 0), status.get("succeeded", 0), status.get("failed", 0)

@@ -1,4 +1,4 @@
-"""Namespaces that are being deleted, on a whole API server: what keeps them, and how soon they go afterwards."""
+"""Tests for namespace deletion against the real API server: what blocks it and how quickly it completes."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ async def test_namespace_is_deleted_soon_after_the_last_finalizer_is_removed(clu
 
 @scene(run)
 async def test_a_full_namespace_is_emptied_in_pages(cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch) -> None:
-    """All at once would take longer than a call may."""
+    """Deleting everything in one call would exceed the request timeout."""
     monkeypatch.setattr(deletion, "PAGE_ITEMS", 2)
     sizes = []
 

@@ -1,4 +1,4 @@
-"""Quotas are counted, given back, and not overspent by way of two API servers; custom resources count too."""
+"""Tests for counting and releasing quota, including custom resources and writes through two API servers."""
 
 import asyncio
 from typing import Any

@@ -1,4 +1,4 @@
-"""How much of a zone is silent decides how fast its nodes are evicted."""
+"""Tests that a zone's share of unhealthy nodes sets its eviction rate."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Pod networks of nodes: each has its own, gets it once, and gives it back."""
+"""Tests for allocating and releasing a unique pod CIDR for each node."""
 
 import ipaddress
 
@@ -72,7 +72,7 @@ async def test_returning_node_gets_its_previous_cidr_if_still_free(world: World)
 
 @scene(run)
 async def test_stale_cache_does_not_allocate_a_cidr_twice(world: World) -> None:
-    """The new leader's cache shows a node before the old leader gave it its network."""
+    """The new leader's cache still shows the node without the CIDR that the old leader assigned."""
     manager = world.controllers(IPAM, cluster_cidr=("10.244.0.0/16",))
     await world.settle(0)
     world.api.put("nodes", node("a", podCIDR="10.244.0.0/24"))

@@ -1,4 +1,4 @@
-"""Nodes that fall silent: marked, tainted, evicted at the right time and rate, and back when they speak again."""
+"""Tests for nodes that stop sending heartbeats: conditions, taints, eviction timing and rate, and recovery."""
 
 import asyncio
 from typing import Any
@@ -17,7 +17,7 @@ TOLERATIONS = [{"key": key, "operator": "Exists", "effect": "NoExecute", "tolera
 
 
 class Fleet:
-    """Nodes that renew their leases until they are silenced."""
+    """Fake nodes that renew their Leases unless they are listed in `silent`."""
 
     def __init__(self, world: World, *names: str, zone: str = "") -> None:
         self.world = world

@@ -1,4 +1,4 @@
-"""Taints evict pods when their tolerations end."""
+"""Tests that NoExecute taints evict pods when their tolerations expire."""
 
 from argosy.control_plane.controllers.node.taint_eviction import eviction_time
 from argosy.objects import meta
@@ -15,7 +15,7 @@ def node(taints: list[JsonObject]) -> JsonObject:
 
 
 BY_HAND: JsonObject = {"key": "k", "value": "v", "effect": "NoExecute"}
-"""As kubectl writes it: without a time."""
+"""A taint as kubectl writes it, without timeAdded."""
 
 
 @scene(run)

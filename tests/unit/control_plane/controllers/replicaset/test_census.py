@@ -1,4 +1,4 @@
-"""A set's pods in groups of those that count alike: one change costs no look at all of them."""
+"""Tests for counting a ReplicaSet's pods incrementally, so that one change does not rescan them all."""
 
 from argosy.control_plane.controllers.common import pod_status
 from argosy.objects import meta

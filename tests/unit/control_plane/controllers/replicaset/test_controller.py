@@ -1,4 +1,4 @@
-"""ReplicaSet: as many pods as wanted, of its own, and never more for a cache that lags."""
+"""Tests that a ReplicaSet keeps the desired number of its own pods, even with a stale cache."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""EndpointSlices and Endpoints follow services and pods."""
+"""Tests that EndpointSlices and Endpoints track Services and pods."""
 
 import asyncio
 from typing import Any
@@ -30,7 +30,7 @@ def service(name: str = "web", **spec: Any) -> JsonObject:
 
 
 def controllers(world: World, *names: str) -> None:
-    """Beside the node that all pods here run on."""
+    """Start the controllers, after creating the node that all test pods run on."""
     if world.api.one("nodes", "node-1") is None:
         world.api.put("nodes", {"kind": "Node", "metadata": {"name": "node-1"}})
     world.controllers(*(names or NAMES))
@@ -43,7 +43,7 @@ def web_pod(world: World, name: str, ip: str, *, ready: bool = True, port: int =
 
 
 def shown(world: World) -> dict[str, tuple[bool, bool, bool]]:
-    """Address to (ready, serving, terminating), over all slices; no address may be there twice."""
+    """Return (ready, serving, terminating) by address across all slices, asserting that no address repeats."""
     result: dict[str, tuple[bool, bool, bool]] = {}
     for each in world.api.all("endpointslices"):
         for item in each["endpoints"]:

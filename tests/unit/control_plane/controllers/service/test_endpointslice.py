@@ -1,4 +1,4 @@
-"""Which pods are in a Service's slices, and for whom."""
+"""Tests for which pods appear in a Service's EndpointSlices."""
 
 from argosy.control_plane.controllers.service import endpointslice
 from argosy.objects.types import JsonObject

@@ -1,4 +1,4 @@
-"""Endpoints that people write are mirrored to slices."""
+"""Tests that manually written Endpoints are mirrored to EndpointSlices."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Load balancers: addresses from the pool, and one node that answers for each, never two, whatever happens."""
+"""Tests that LoadBalancer Services get pool addresses, each held by at most one node despite failures."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ POOL = ("10.77.200.0/30",)  # .1 and .2
 
 
 class Kernel(LanAddresses):
-    """Addresses with lives, as a kernel keeps them; they expire whatever the proxy does."""
+    """A fake of the kernel's address table, whose addresses expire regardless of the proxy."""
 
     def __init__(self, world: World) -> None:
         super().__init__("10.77.3.1")
@@ -57,7 +57,7 @@ class Kernel(LanAddresses):
 
 
 class Lan:
-    """Nodes with a proxy each, and somebody who watches that no address is answered for by two."""
+    """Nodes that each run a proxy, plus a task asserting that no two nodes hold the same address."""
 
     def __init__(self, world: World, *names: str) -> None:
         self.world = world
@@ -88,7 +88,7 @@ class Lan:
         self.tasks[name] = asyncio.get_running_loop().create_task(proxy())
 
     def hang(self, name: str) -> None:
-        """The proxy does nothing any more; its kernel still answers."""
+        """Make a node's proxy unable to manage addresses, while its kernel keeps those it holds."""
         self.kernels[name].hung = True
 
     def holders(self, address: str) -> list[str]:
@@ -282,7 +282,7 @@ async def test_exclude_label_set_to_false_does_not_exclude_the_node(
 
 
 def of_a_cloud(**spec: Any) -> JsonObject:
-    """As a cloud's controller leaves it: upstream's finalizer is everybody's."""
+    """Build a Service as a cloud controller leaves it, with the upstream finalizer that all controllers share."""
     obj = service(**spec)
     obj["metadata"]["finalizers"] = [load_balancer.FINALIZER]
     return {**obj, "status": {"loadBalancer": {"ingress": [{"hostname": "lb.example"}]}}}

@@ -1,4 +1,4 @@
-"""Ranges of Services: ready, and gone only when no Service needs them."""
+"""Tests that ServiceCIDRs become ready and are deleted only when no Service needs them."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Slices show exactly what is wanted, with as few writes as that takes."""
+"""Tests that EndpointSlice plans reach the desired endpoints with the fewest writes."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Zone hints by annotation: upstream's own tables (topologycache_test.go), and Services that get and lose them."""
+"""Tests for topology-aware hints: upstream's topologycache_test.go cases, and adding and removing hints."""
 
 from __future__ import annotations
 

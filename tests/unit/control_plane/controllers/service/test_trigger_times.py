@@ -1,4 +1,4 @@
-"""Endpoints tell when what they show last changed."""
+"""Tests for the last-change-trigger-time annotation on endpoints."""
 
 from argosy.control_plane.controllers.service.trigger_times import ANNOTATION, TriggerTimes
 from argosy.objects import meta

@@ -1,4 +1,4 @@
-"""What the tests of snapshots share: the definitions in a cluster, and objects of few words."""
+"""Shared helpers for volume snapshot tests: CRD installation and object builders."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The snapshot controller with a CSI driver, whose sidecar the tests play."""
+"""Tests for the snapshot controller, with the test acting as the CSI driver's sidecar."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ TAKEN = {"snapshotHandle": "s-1", "creationTime": 1_700_000_000_500_000_000, "re
 
 
 async def begin(cluster: Cluster, *more: str) -> None:
-    """With the bound claim `data`."""
+    """Start the controllers and create the bound PVC `data`."""
     await define(cluster)
     cluster.controllers(*NAMES, "volume-snapshot-controller", *more, volume_snapshots=True)
     await cluster.create(PVS, volume("disk", hostPath=None, csi={"driver": DRIVER, "volumeHandle": "v-1"}))
@@ -43,7 +43,7 @@ async def error_of(cluster: Cluster, name: str) -> str:
 
 
 async def taken(cluster: Cluster, name: str) -> JsonObject:
-    """Its content."""
+    """Create a snapshot, mark it ready, and return its VolumeSnapshotContent."""
     made = await cluster.create(SNAPSHOTS, snapshot(name, "data"))
     await cluster.settle()
     status = {"status": {**TAKEN, "readyToUse": True}}

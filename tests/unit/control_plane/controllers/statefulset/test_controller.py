@@ -1,4 +1,4 @@
-"""StatefulSet: names, order, volumes, revisions; what there is after each change."""
+"""Tests for the StatefulSet controller: pod names, ordering, volumes and revisions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a StatefulSet does next with the pods that there are."""
+"""Tests for choosing a StatefulSet's next action from its current pods."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.unit.control_plane.controllers.world import stateful_set
 
 
 def made_pods(set_: JsonObject, revision: str, states: str) -> list[JsonObject]:
-    """One letter a pod: r ready, p pending, f failed, d being deleted (and ready), . none."""
+    """Build one pod per letter: r ready, p pending, f failed, d terminating but ready, and . for none."""
     result = []
     for ordinal, state in enumerate(states):
         if state == ".":

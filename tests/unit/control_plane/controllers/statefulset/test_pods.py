@@ -1,4 +1,4 @@
-"""Names, ordinals, and who owns the claims of a StatefulSet's pods."""
+"""Tests for the names, ordinals and PVC owners of a StatefulSet's pods."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""VolumeAttachments on the real API server, with the test as the driver's attacher and as the nodes."""
+"""Tests for VolumeAttachments against the real API server, with the test acting as attacher and kubelets."""
 
 from typing import Any
 
@@ -27,7 +27,7 @@ def name_on(at: str) -> str:
 
 
 async def begin(cluster: Cluster, mode: str = "ReadWriteOnce", **options: Any) -> ControllerManager:
-    """Nodes `a` and `b`, and claim `c` with a CSI volume."""
+    """Start the controllers and create nodes `a` and `b`, and PVC `c` with a CSI volume."""
     manager = cluster.controllers(*NAMES, **options)
     for name in "ab":
         made = node(name)
@@ -76,7 +76,7 @@ async def mounted(cluster: Cluster, name: str = "p", at: str = "a") -> None:
 
 
 async def states(cluster: Cluster) -> dict[str, str]:
-    """By node."""
+    """Return each VolumeAttachment's state, keyed by node."""
 
     def state(attachment: JsonObject) -> str:
         if meta.is_deleting(attachment):

@@ -1,4 +1,4 @@
-"""Claims and volumes on the real API server: binding, phases, reclaiming."""
+"""Tests for PVC and PV binding, phases and reclaiming, against the real API server."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Claims that a pod has of its own."""
+"""Tests for the PVCs of generic ephemeral volumes."""
 
 from argosy.objects import meta
 from tests.scene import scene
@@ -30,7 +30,7 @@ async def test_ephemeral_volume_pvcs_are_created_and_owned_by_the_pod(cluster: C
     assert set(await cluster.events("FailedBinding")) >= {
         "ephemeral volume scratch: PVC default/other-scratch was not created for pod default/other (pod is not owner)"
     }
-    # Once the stranger is gone the pod gets its own.
+    # Once the unrelated PVC is gone, the pod gets its own.
     await cluster.delete(PVCS, "default/other-scratch")
     await cluster.settle(20)
     taken = await cluster.get(PVCS, "default/other-scratch")

@@ -1,4 +1,4 @@
-"""Claims that are to grow, on the real API server."""
+"""Tests for PVC expansion, against the real API server."""
 
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run

@@ -1,4 +1,4 @@
-"""Claims and volumes in use stay until they are free."""
+"""Tests that PVCs and PVs are not deleted while in use."""
 
 from argosy.objects import meta, storage
 from tests.scene import scene

@@ -1,4 +1,4 @@
-"""Who is let in: passwords, ranges of addresses, and what becomes of those that cannot be had."""
+"""Tests for basic auth and source range annotations, including when they cannot be applied."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Sessions that stay with their pod by a cookie."""
+"""Tests for cookie-based session affinity."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ COOKIE = asks(affinity="cookie")
 
 
 def cookie(edge: Edge, host: str) -> tuple[str, str]:
-    """Who answered, and the cookie that was set, without its attributes."""
+    """Send a request, and return the Service that responded and the cookie it set, without attributes."""
     answer = edge.ask(host)
     return str(answer.who), answer.headers["Set-Cookie"].partition(";")[0]
 

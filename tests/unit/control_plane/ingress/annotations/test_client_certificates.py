@@ -1,4 +1,4 @@
-"""Client certificates that a host asks for."""
+"""Tests for hosts that require client certificates."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.unit.control_plane.ingress.objects import ingress, path
 
 @pytest.fixture
 def people(edge: Edge, tmp_path: Path) -> dict[str, Path]:
-    """Certificates of clients; the Secret `ca` trusts the first two."""
+    """Create client certificates. The Secret `ca` trusts ann's and bob's, but not eve's."""
     authorities = {name: Authority.create(name, real_host()) for name in ("ours", "theirs")}
     edge.secret("ca", **{"ca.crt": authorities["ours"].certificate})
     edge.secret("other", **{"ca.crt": authorities["theirs"].certificate})

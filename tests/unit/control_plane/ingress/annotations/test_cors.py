@@ -1,4 +1,4 @@
-"""Requests that pages of other origins send."""
+"""Tests for the CORS annotations."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pages of another Service in place of errors."""
+"""Tests for custom error pages served by another Service."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Servers that say who is let in: `auth-url`, what they are asked, and where people are sent to sign in."""
+"""Tests for external authentication: `auth-url`, its subrequests, and sign-in redirects."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.unit.control_plane.ingress.objects import ingress, path
 
 
 class Doorman(BaseHTTPRequestHandler):
-    """Lets those in who have the cookie `ok`, and remembers what it was asked."""
+    """An auth server that accepts requests whose cookie contains `ok`, and records every request."""
 
     protocol_version = "HTTP/1.1"
 
@@ -41,7 +41,7 @@ class Doorman(BaseHTTPRequestHandler):
 
 @pytest.fixture
 def asked(edge: Edge) -> Iterator[list[tuple[str, str, dict[str, str]]]]:
-    """Behind the Service `door`."""
+    """Run the auth server behind the Service `door`, and yield the requests it receives."""
     server = ThreadingHTTPServer(("127.0.0.1", 0), Doorman)
     server.asked = []  # type: ignore[attr-defined]
     threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()

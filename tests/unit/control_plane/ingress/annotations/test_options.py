@@ -1,4 +1,6 @@
-"""Redirects, other names of a host, what pods are told of it, TLS without a certificate, and the log."""
+"""Tests for annotations covering redirects, host aliases, the upstream Host, TLS without a certificate, and
+logging.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whatever annotations say, nginx takes the configuration, and their text stays text."""
+"""Tests that any annotation value yields a valid nginx configuration and cannot inject directives."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ EXAMPLES = {
     "auth-tls-secret": "d/ca", "enable-cors": "true", "backend-protocol": "HTTPS", "proxy-ssl-secret": "ca",
     "proxy-ssl-verify": "on", "rewrite-target": "/$1", "use-regex": "true", "from-to-www-redirect": "true",
 }  # fmt: skip
-"""What others need to have an effect."""
+"""Annotations that other annotations need in order to take effect."""
 EVIL = st.sampled_from(
     ['"; }', "x; deny all", "$pid", "${pid}", "{", "}", "\\", '\\"', "#", "a\nb", "'", "off", "on", "~", "~^(", "/$1",
      "a b", "http://x/$host{", "http://x/\\", "https://a.test/?{}", "99999999999999", "-1", "0", "٣", "é", "a" * 5000,
@@ -36,7 +36,7 @@ DONE = sorted(name for name, state in SUPPORT.items() if state is Support.DONE)
 
 @pytest.fixture(scope="module")
 def files(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
-    """One that serves as certificate, key, authority and list of passwords."""
+    """Create one PEM file that serves as certificate, key, CA and password file."""
     file = tmp_path_factory.mktemp("files") / "all.pem"
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
                "/CN=x", "-keyout", "-"]  # fmt: skip

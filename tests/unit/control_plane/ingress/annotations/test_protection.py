@@ -1,4 +1,4 @@
-"""Ingresses that ask for protection which is not there are served to nobody, and the others go on."""
+"""Tests that an Ingress with unavailable access control is blocked, while other Ingresses keep working."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ def test_a_protected_path_answers_503_and_says_why(edge: Edge) -> None:
 
 
 def test_other_ingresses_cannot_open_a_protected_path(edge: Edge) -> None:
-    """Neither a younger Ingress with the same path, nor a default backend, nor who has no host."""
+    """This applies to a newer Ingress with the same path, a default backend, and a rule without a host."""
     found = edge.serve(
         ingress("closed", ("x.test", [path("/")]), annotations=PASSWORD),
         ingress("default", defaultBackend=backend("rest"), annotations=PASSWORD),
@@ -169,7 +169,7 @@ def test_unusable_host_wide_protection_closes_the_whole_host(edge: Edge, name: s
 def test_protected_regex_path_is_closed_from_its_literal_prefix(
     edge: Edge, text: str, closed: list[str], left: list[str]
 ) -> None:
-    """Not to be served by a `/` of somebody else, though we cannot serve them ourselves."""
+    """Even if the regex cannot be served, another Ingress's `/` must not serve those paths."""
     asks = {**PASSWORD, REWRITE: "/$1", f"{PREFIX}use-regex": "true"}
     edge.serve(
         ingress("open", ("x.test", [path("/", "other"), path("/api/public", "rest")])),
@@ -180,7 +180,7 @@ def test_protected_regex_path_is_closed_from_its_literal_prefix(
 
 
 def test_last_good_ingress_is_not_served_without_newly_requested_protection(edge: Edge) -> None:
-    """What is served of it instead is as it was before, when it had not asked yet."""
+    """The fallback is the last valid version, which did not yet request protection."""
 
     def made(host: str, **more: JsonObject) -> JsonObject:
         return ingress("a", (host, [path("/")]), **more)

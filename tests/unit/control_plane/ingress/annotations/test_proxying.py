@@ -1,4 +1,4 @@
-"""How pods are spoken to: protocols, time-outs, sizes, and answers that arrive as they are written."""
+"""Tests for proxying to pods: protocols, timeouts, size limits and streamed responses."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ def test_grpc_by_tls(edge: Edge) -> None:
 
 
 def test_responses_are_streamed_without_buffering(edge: Edge) -> None:
-    """Server-sent events of a few bytes, without a word of the server about it."""
+    """Small server-sent events arrive at once, even if the backend does not ask to disable buffering."""
     edge.serve(ingress("a", ("x.test", [path("/")])))
     Backend.more.clear()
     with edge.connect() as sock:

@@ -1,4 +1,4 @@
-"""A world of objects, and one with an nginx."""
+"""Fixtures for Gateway API objects, with and without a real nginx."""
 
 from __future__ import annotations
 
@@ -35,7 +35,9 @@ def front(servers: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPat
 
 @pytest.fixture
 def pod(tmp_path: Path) -> Iterator[Callable[..., str]]:
-    """Starts a further server, and gives its address: with TLS by `shown`, for clients that have `clients`."""
+    """Yield a function that starts a backend and returns its address. `shown` enables TLS; `clients` is a client
+    CA.
+    """
     with contextlib.ExitStack() as stack:
 
         def start(

@@ -1,4 +1,4 @@
-"""A real nginx that serves the Gateways of a world, on addresses of loopback."""
+"""A real nginx that serves a test's Gateways on loopback addresses."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ FIRST = "127.77.0.1"
 
 
 class Front(World):
-    """Its Services lead to the servers of `edge.backends`."""
+    """Gateway API objects served by a real nginx, whose Services lead to the servers of `edge.backends`."""
 
     def __init__(self, folder: Path, servers: dict[str, str]) -> None:
         super().__init__()
@@ -39,7 +39,7 @@ class Front(World):
         return asyncio.run(self.nginx.keep_files({want: content})).get(want, "")
 
     def serve(self) -> None:
-        """Once."""
+        """Start nginx with the current objects. Call this only once."""
         text = nginx_config.text(
             routes.Routes({}, {}, {}),
             folder=self.nginx.folder,
@@ -61,12 +61,12 @@ class Front(World):
     def ask(
         self, path: str = "/", host: str = "a.test", *, method: str = "", body: bytes | None = None, **headers: str
     ) -> Answer:
-        """`x_a` is the header `x-a`."""
+        """Send an HTTP request to the oldest Gateway. The keyword `x_a` becomes the header `x-a`."""
         sent = {"Host": host, **{name.replace("_", "-"): value for name, value in headers.items()}}
         return exchange(http.client.HTTPConnection(FIRST, self.port, timeout=READY_S), path, body, sent, method)
 
     def ask_tls(self, name: str, trusted: tuple[bytes, bytes], host: str = "", client: Path | None = None) -> Answer:
-        """Raises OSError when the handshake fails."""
+        """Send an HTTPS request with SNI `name`. Raise OSError if the handshake fails."""
         context = ssl.create_default_context(cadata=trusted[0].decode())
         if client:
             context.load_cert_chain(client)

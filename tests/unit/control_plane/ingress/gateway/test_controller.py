@@ -1,4 +1,4 @@
-"""The controller on a real API server in virtual time, with the definitions as the add-on installs them."""
+"""Tests for the Gateway controller against a real API server in virtual time, with the add-on's CRDs."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class Scene:
         self.nginx = [Recorder("/nowhere") for _ in RANGES]
 
     def start(self) -> None:
-        """Two replicas."""
+        """Start two replicas of the controller."""
         for own, nginx in zip(RANGES, self.nginx, strict=True):
             host = self.cluster.network.host(f"edge-{own}")
             client = Client(host, [ADMIN_API], field_manager="argosy-ingress")
@@ -54,7 +54,7 @@ class Scene:
         return await self.cluster.get(f"{PLURALS[kind]}.{GROUP}", f"default/{name}") or {}
 
     async def said(self, route: str) -> list[tuple[str, int]]:
-        """Reasons and generations of its conditions."""
+        """Return the reason and observed generation of each of an HTTPRoute's conditions."""
         parents = meta.status(await self.settled("HTTPRoute", route)).get("parents") or ()
         return [(one["reason"], one.get("observedGeneration")) for each in parents for one in each["conditions"]]
 
@@ -65,7 +65,7 @@ class Scene:
 
 @pytest.fixture(autouse=True)
 def _without_threads(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Virtual time has none, and the API server would check the larger definitions in one."""
+    """Disable offloading large CRDs to threads, which virtual time does not support."""
     monkeypatch.setattr(offload, "LARGE_BYTES", 1 << 30)
 
 

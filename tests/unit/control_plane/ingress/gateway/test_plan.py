@@ -1,4 +1,4 @@
-"""What Gateways, listeners, routes and policies say in their statuses."""
+"""Tests for the status of Gateways, listeners, routes and policies."""
 
 from __future__ import annotations
 

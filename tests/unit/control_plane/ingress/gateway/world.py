@@ -1,4 +1,4 @@
-"""Objects of the Gateway API as the API server would hold them, and what a plan of them says."""
+"""Builders for Gateway API objects as the API server stores them, and helpers to compute their status."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def config_map(name: str) -> JsonObject:
 
 
 class World:
-    """Each object is younger than those added before it. It begins with the class `nginx` and the Service `web`."""
+    """A set of objects, each newer than the last. It starts with the GatewayClass `nginx` and the Service `web`."""
 
     def __init__(self) -> None:
         self.objects: dict[tuple[str, str], JsonObject] = {}
@@ -71,7 +71,9 @@ class World:
         self.service("web", "10.0.0.1:8080")
 
     def add(self, kind: str, key: str, /, **spec: Any) -> JsonObject:
-        """`key` is `name` in the namespace default, `namespace/name` or `/name`."""
+        """Add an object. `key` is `name` (in the default namespace), `namespace/name`, or `/name`
+        (cluster-scoped).
+        """
         namespace, _, name = (key if "/" in key else f"default/{key}").partition("/")
         self._added += 1
         own = {"name": name, "uid": f"{kind}-{key}", "generation": 1, "creationTimestamp": f"{self._added:05}"}
@@ -83,7 +85,7 @@ class World:
         return obj
 
     def service(self, key: str, address: str = "", **port: str) -> None:
-        """With port 80, called `main`."""
+        """Add a Service with port 80, named `main`."""
         obj = self.add("Service", key, ports=[{"name": "main", "port": 80, **port}])
         ip, _, number = address.partition(":")
         piece = {"ports": [{"name": "main", "port": int(number or 0), **port}], "endpoints": [{"addresses": [ip]}]}
@@ -106,7 +108,7 @@ class World:
         return self.add(kind, key, rules=list(rules) or [rule()], **spec)
 
     def grant(self, namespace: str, source: str, target: str, **name: str) -> None:
-        """To objects of the namespace default."""
+        """Add a ReferenceGrant that allows references from the default namespace."""
         whence = [{"group": GROUP, "kind": source, "namespace": "default"}]
         self.add(
             "ReferenceGrant", f"{namespace}/grant", **{"from": whence}, to=[{"group": "", "kind": target, **name}]
@@ -135,7 +137,7 @@ class World:
         return plan.build(self, self.machine)
 
     def status(self, obj: JsonObject) -> JsonObject:
-        """Empty: it is not one of ours."""
+        """Return the status computed for an object, or an empty one if this controller does not manage it."""
         return next((each.status for each in statuses.of_plan(self.plan(), self.machine) if each.obj is obj), {})
 
     def faults(self, obj: JsonObject, entry: int | None = None) -> dict[str, str]:

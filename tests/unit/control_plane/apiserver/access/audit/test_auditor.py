@@ -1,4 +1,4 @@
-"""When there is an audit log at all."""
+"""Tests for when audit logging is enabled."""
 
 from __future__ import annotations
 

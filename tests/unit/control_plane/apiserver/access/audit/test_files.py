@@ -1,4 +1,4 @@
-"""The audit log's files: a new one by size, old ones by age and number, and a full disk."""
+"""Tests for audit log rotation by size, pruning by age and count, and a full disk."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def test_full_disk_drops_events_and_counts_the_error(disk, caplog):
     target.write(b"x" * MB)
     disk.full = True
     for _ in range(2):
-        # The old file is away by now, and there is no room for a new one.
+        # The old file has been rotated, and there is no room for a new one.
         with pytest.raises(OSError, match="No space"):
             target.write(b"lost\n")
     writer = Writer(target, counters)

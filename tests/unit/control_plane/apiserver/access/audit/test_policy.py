@@ -1,4 +1,4 @@
-"""Audit policies: which rule is about a request (as upstream's checker_test.go has it)."""
+"""Tests for which audit policy rule matches a request, after upstream's checker_test.go."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The file of an audit policy: what is refused, and that the one in docs/guides/operating/audit.md is taken."""
+"""Tests that invalid audit policy files are rejected and the example in docs/guides/operating/audit.md loads."""
 
 from __future__ import annotations
 

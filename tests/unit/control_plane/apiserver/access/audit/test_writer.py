@@ -1,4 +1,4 @@
-"""Audit events from the loop to a disk that is slow, stuck or full."""
+"""Tests for writing audit events to a slow, blocked or full disk."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from argosy.control_plane.apiserver.access.audit.writer import Writer
 
 
 class Stuck:
-    """A pipe that nobody reads, for a while."""
+    """A fake pipe whose writes block until the test sets `reading`."""
 
     def __init__(self):
         self.written = b""

@@ -1,4 +1,4 @@
-"""Bootstrap tokens, by which nodes join."""
+"""Tests for the bootstrap tokens that nodes use to join a cluster."""
 
 from __future__ import annotations
 

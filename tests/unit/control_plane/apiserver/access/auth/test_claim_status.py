@@ -1,4 +1,4 @@
-"""Who may touch which claims and slices, and which part of a claim's status."""
+"""Tests for who may modify ResourceClaims, ResourceSlices and each part of a ResourceClaim's status."""
 
 import pytest
 

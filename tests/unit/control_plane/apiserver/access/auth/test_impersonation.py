@@ -1,4 +1,4 @@
-"""Who may ask as another: by the right for everything, or by narrow ones for a kind of user and single requests."""
+"""Tests for impersonation, both unrestricted and constrained to certain users and requests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who decides, and by which tokens users are known, as the server's flags have it."""
+"""Tests for the flags that select authorization modes and token authenticators."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The node authoriser: what a node may read, by the pods that are bound to it."""
+"""Tests for the Node authorizer, which lets a node read only what its pods need."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ async def test_a_node_reads_the_volumes_of_its_pods(api) -> None:
 
 @scene("with_api")
 async def test_mirror_pod_grants_its_node_no_secret_access(api) -> None:
-    """Also one that is there already."""
+    """The rule also applies to a mirror pod that is already stored."""
     from argosy.control_plane.apiserver.access.auth.attributes import Action
     from argosy.control_plane.apiserver.access.auth.node_authorizer import NodeAuthorizer
     from argosy.control_plane.apiserver.state.cache.entry import Entry

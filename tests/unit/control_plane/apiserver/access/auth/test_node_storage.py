@@ -1,4 +1,4 @@
-"""What a node may read and write for the CSI volumes of its pods, and for no others."""
+"""Tests that a node can access CSI storage objects only for the volumes of its own pods."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def stored(kind: str, name: str, **spec):
 
 
 async def pod_with_volume(api, *, kept_for: str = "c", **source):
-    """Pod `p` on n1 with claim `c`, which names a CSI volume."""
+    """Create pod `p` on node n1 with PVC `c`, which refers to a CSI volume."""
     await api.account()
     admin = api.client()
     spec = {

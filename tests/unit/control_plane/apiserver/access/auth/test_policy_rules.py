@@ -1,4 +1,4 @@
-"""How policy rules match, and what one set of them lacks of another."""
+"""Tests for matching RBAC policy rules and finding the rules that another set does not cover."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Roles and bindings: nobody may do anything without, and aggregated roles grow."""
+"""Tests for RBAC roles, bindings, default denial and ClusterRole aggregation."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ async def test_cached_decisions_are_per_name_and_invalidated_by_role_changes(api
 
 @scene("with_api")
 async def test_decision_racing_a_binding_deletion_is_not_cached(api, *, monkeypatch) -> None:
-    """Policies ask the authoriser from threads."""
+    """The race is possible because policies call the authorizer from other threads."""
     resources, action = api.server.parts.resources, Action(User("alice"), "list", "", "pods", "", "default")
     await bind(api, "view", "alice")
     rbac, bindings = Rbac(resources), resources.require(RBAC, "rolebindings").cache

@@ -1,4 +1,4 @@
-"""How long a service account's token is good: as long as the account and what the token is bound to."""
+"""Tests that a service account token is valid only while its account and its bound object exist."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ HELD = {"metadata": {"finalizers": ["example.com/held"]}}
 
 
 async def token(api, kind="", name="", uid=""):
-    """One of the account `default`, bound to that."""
+    """Request a token for the `default` service account, optionally bound to an object."""
     spec = {"boundObjectRef": {"apiVersion": "v1", "kind": kind, "name": name, "uid": uid}} if kind else {}
     request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
     accounts = api.client().resource("", "v1", "serviceaccounts")
@@ -22,7 +22,7 @@ async def token(api, kind="", name="", uid=""):
 
 
 async def is_good(api, text):
-    """As a credential, and as a review says."""
+    """Return whether a token is valid, asserting that a TokenReview and a real request agree."""
     spec = {"token": text}
     review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "metadata": {}, "spec": spec}
     status = (await api.client().resource("authentication.k8s.io", "v1", "tokenreviews").create(review))["status"]

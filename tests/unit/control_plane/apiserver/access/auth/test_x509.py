@@ -1,4 +1,4 @@
-"""Users from certificates, and what is told of a node."""
+"""Tests for deriving user and node identities from client certificates."""
 
 from __future__ import annotations
 

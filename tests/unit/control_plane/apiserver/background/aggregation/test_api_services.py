@@ -1,4 +1,4 @@
-"""APIServices as they are written."""
+"""Tests for writing APIService objects."""
 
 from __future__ import annotations
 

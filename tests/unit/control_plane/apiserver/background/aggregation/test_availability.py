@@ -1,4 +1,4 @@
-"""Whether an aggregated API answers, and why not."""
+"""Tests for an APIService's Available condition and its reasons."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The user is named to an aggregated server, and nobody else can do that."""
+"""Tests that only the API server can pass a user's identity to an extension API server."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Discovery of what is served here and of what other servers serve."""
+"""Tests for discovery that merges local and aggregated APIs."""
 
 from __future__ import annotations
 

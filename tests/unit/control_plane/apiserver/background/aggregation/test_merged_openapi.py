@@ -1,4 +1,4 @@
-"""OpenAPI documents of what is served here and of what other servers serve."""
+"""Tests for OpenAPI documents that merge local and aggregated APIs."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.unit.control_plane.apiserver.aggregation_cases import OPENAPI, PATH, 
 @scene("aggregated")
 async def test_openapi_includes_local_and_aggregated_apis(api, http, shelf) -> None:
     async def merged():
-        """The server is asked for this document last, after what makes its group fresh."""
+        """Return the v2 document once it has the group, which is fetched only after the group's discovery."""
         _, found = await http.call("GET", "/openapi/v2", headers={"Accept-Encoding": "identity"})
         return found if f"{PATH}/flavours" in found["paths"] else None
 

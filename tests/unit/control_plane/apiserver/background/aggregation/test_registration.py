@@ -1,4 +1,4 @@
-"""APIServices of what this server serves itself."""
+"""Tests for the automatic APIServices of locally served API groups."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The cluster's own metrics server, until an APIService names another."""
+"""Tests that the built-in metrics server is used until an APIService names another."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.unit.control_plane.apiserver.aggregation_cases import api_service, ap
 
 @scene("aggregated", register=False)
 async def test_built_in_metrics_server_serves_until_an_apiservice_replaces_it(api, http, _shelf, *, tmp_path) -> None:
-    """As with the charts of metrics-server, prometheus-adapter and KEDA, which bring the APIService."""
+    """The charts of metrics-server, prometheus-adapter and KEDA each install such an APIService."""
     async with contextlib.AsyncExitStack() as stack:
 
         async def serve(name, host, issuer):

@@ -1,6 +1,5 @@
-"""Answers at the pace of who reads them: what one holds that nobody reads, and when it is given up.
-
-In virtual time, on transports that take as much as the test lets them.
+"""Tests for response backpressure: how much is buffered for a client that does not read, and when it is dropped.
+They run in virtual time, on transports that accept only as much as the test allows.
 """
 
 from __future__ import annotations
@@ -26,13 +25,13 @@ from argosy.wire.http2.connection import WRITE_BUFFER_BYTES
 from tests.scene import scene, virtual_time
 
 PART = bytes(100_000)
-"""One for all answers, as the cache has it."""
+"""Shared by all responses, as cached data is."""
 PARTS = 100
 FULL_BYTES = 64 << 10
 
 
 class Wire(asyncio.Transport):
-    """Its client takes what `read` says, at most."""
+    """A fake transport whose client consumes data only when the test calls `read`."""
 
     def __init__(self, protocol) -> None:
         super().__init__()
@@ -69,7 +68,7 @@ class Wire(asyncio.Transport):
 
 
 class Answers:
-    """What the server answers with, and how far it has come with each."""
+    """A request handler that streams large responses and counts the bytes produced for each."""
 
     def __init__(self, *, lasts: bool = False) -> None:
         self.lasts = lasts
@@ -94,7 +93,7 @@ class Answers:
 
 
 def two(answers, streams: int, window_bytes: int = frames.DEFAULT_WINDOW_BYTES):
-    """A client of HTTP/2 that has asked on so many streams."""
+    """Open an HTTP/2 connection and send a request on each of `streams` streams."""
     edge = http2.Edge(answers)
     wire = Wire(http2.RestConnection(edge))
     edge.watch_over()
@@ -110,14 +109,14 @@ def two(answers, streams: int, window_bytes: int = frames.DEFAULT_WINDOW_BYTES):
 
 
 def one(answers):
-    """A client of HTTP/1.1 that has asked."""
+    """Open an HTTP/1.1 connection and send one request."""
     wire = Wire(connections.Server(answers)())
     wire.protocol.data_received(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n")
     return wire
 
 
 def resets(wire) -> list[int]:
-    """The streams that were cut."""
+    """Return the IDs of the streams that the server reset."""
     found, at = [], 0
     while at < len(wire.written):
         size = int.from_bytes(wire.written[at : at + 3], "big")
@@ -128,7 +127,7 @@ def resets(wire) -> list[int]:
 
 
 async def live(wire, seconds: int, read=lambda: None) -> None:
-    """The client lives on, and says so when it is asked."""
+    """Keep the connection alive for `seconds` by sending a PING acknowledgement every second."""
     for _ in range(seconds):
         await asyncio.sleep(1)
         wire.protocol.data_received(frames.frame(frames.PING, frames.ACK, 0, bytes(8)))
@@ -188,8 +187,7 @@ async def test_unread_response_is_aborted_after_a_minute_unless_long_running(*, 
 
 @scene(virtual_time)
 async def test_slow_reader_is_not_disconnected(*, monkeypatch) -> None:
-    """The first waits for its socket, of which the system tells how much the client took; the second's client lets it
-    send a little now and then."""
+    """The HTTP/1.1 client shows progress through TCP acknowledgements, the HTTP/2 client through window updates."""
     first = one(Answers())
     monkeypatch.setattr(connections, "acknowledged_bytes", lambda _: int(asyncio.get_running_loop().time()) // 40)
     second = two(Answers(), 1)

@@ -1,4 +1,4 @@
-"""Bodies over REST: taken only of those who may ask, and of clients that go on sending."""
+"""Tests that REST request bodies are read only from authorized clients that keep sending."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ async def test_unauthorized_request_is_rejected_before_its_body_arrives(api, con
         assert headers["Connection"] == "close"
         await client.is_over()
 
-    # All at once, as the server waits a while for the rest of each.
+    # Run concurrently, because the server waits a while for the rest of each body.
     await asyncio.gather(*(ask(method, path) for method, path in ROUTES))
     client = await connect(HEAD.format("POST", CONFIG_MAPS) + "Authorization: Bearer x\r\nContent-Length: 9\r\n\r\n")
     assert (await client.answer())[0] == 401

@@ -1,4 +1,4 @@
-"""Connections of clients that pipe requests, break them off, or speak no HTTP."""
+"""Tests for clients that pipeline requests, abort them, or do not speak HTTP."""
 
 from __future__ import annotations
 

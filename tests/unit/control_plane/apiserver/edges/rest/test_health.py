@@ -1,4 +1,4 @@
-"""Health as probes and dashboards ask for it: upstream's names of checks, and who may see them."""
+"""Tests for the health endpoints: upstream's check names, and who may read them."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ REQUIRED = (
         )
     ),
 )
-"""What upstream's end-to-end test of these endpoints asks for."""
+"""The checks that upstream's end-to-end test of these endpoints requires."""
 
 
 @scene("with_rest")
@@ -44,7 +44,7 @@ async def test_every_health_check_is_listed_and_has_its_own_path(api, http) -> N
 
 
 def test_unfinished_startup_checks_are_reported_as_failed(with_rest, monkeypatch):
-    """Registering goes on while the server answers already: by then upstream's checks of it have not passed."""
+    """The server already responds while it registers APIServices, so those checks must fail until then."""
     publish, may_go_on = registration.publish, asyncio.Event()
 
     async def slowly(pipeline, config):

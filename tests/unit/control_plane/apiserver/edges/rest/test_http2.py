@@ -1,4 +1,4 @@
-"""REST over HTTP/2: what Go's clients and curl speak, and what a client may not do."""
+"""Tests for REST over HTTP/2 as Go clients and curl use it, and for protocol violations."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS
 
 
 class Client(RawClient):
-    """With requests as REST has them."""
+    """A raw HTTP/2 client that sends REST requests."""
 
     def ask(self, stream_id, path, *headers, method="GET", body=b"", end=True, authority="argosy"):
         fields = [(":method", method), (":scheme", "https"), (":authority", authority), (":path", path), *headers]
@@ -29,14 +29,14 @@ class Client(RawClient):
             self.data(stream_id, body, end=end)
 
     async def status(self, stream_id):
-        """(code, body) of a JSON answer."""
+        """Read a response and return its status code and body, decoded if it is a JSON object."""
         content, fields = await self.answer(stream_id)
         return int(fields[":status"]), json.loads(content) if content.startswith(b"{") else content
 
 
 @pytest.fixture
 def with_clients(with_rest, tmp_path):
-    """`with_clients(body)` runs `await body(api, connect)`; `connect()` is the administrator's, or nobody's."""
+    """`with_clients(body)` runs `await body(api, connect)`; `connect()` connects as the admin or anonymously."""
 
     def run(body, **options):
         async def whole(api, http):
@@ -178,7 +178,7 @@ async def test_malformed_request_gets_400_and_the_connection_stays_open(api, con
 
 @scene("with_clients")
 async def test_large_headers_use_continuation_frames(api, connect) -> None:
-    """Both ways: warnings come in the answer's head, which may be longer than the client's frames."""
+    """This holds in both directions, because warnings can make response headers larger than a frame."""
     client = await connect()
     block = client.encoder.encode(
         [(":method", "GET"), (":scheme", "https"), (":path", "/livez"), ("x-long", "y" * 20_000)]
@@ -194,9 +194,9 @@ async def test_large_headers_use_continuation_frames(api, connect) -> None:
 @pytest.mark.parametrize("letter", "y#", ids=["short when packed", "long"])
 @scene("with_clients")
 async def test_overlong_url_gets_431_and_goaway(api, connect, *, letter) -> None:
-    """As over HTTP/1.1; the connection ends with it, for HPACK's table is not known any more."""
+    """The status is the same as over HTTP/1.1. The connection closes because the HPACK table state is lost."""
     client = await connect()
-    # Packed in parts that end with a whole byte: the library's time grows with the square of the length.
+    # Encode in byte-aligned pieces, because the library takes quadratic time.
     pack = client.encoder.huffman_coder.encode
     path = pack(b"/livez??") + pack(8 * letter.encode()) * 10_000
     length = encode_integer(len(path), 7)

@@ -1,4 +1,4 @@
-"""Lists too long for one piece: packed and sent bit by bit, beside the loop, and the same to every client."""
+"""Tests that large lists are compressed off the event loop and streamed in chunks, with unchanged content."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ async def test_streamed_list_equals_the_unstreamed_list(api, http, *, accepted, 
 
 @scene("with_rest")
 async def test_long_list_is_compressed_in_chunks_off_the_event_loop(api, http, *, monkeypatch) -> None:
-    """Packed at once, some hundred megabytes would hold up the whole server for many seconds."""
+    """Compressing hundreds of megabytes at once would block the server for many seconds."""
     await fill(http)
     monkeypatch.setattr(long_lists, "HUGE_BYTES", SIZE)
     monkeypatch.setattr(backpressure, "PIECE_BYTES", 3 * SIZE)

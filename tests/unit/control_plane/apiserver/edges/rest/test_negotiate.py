@@ -1,4 +1,4 @@
-"""Which form of an answer a client gets."""
+"""Tests for content negotiation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Version and schemas."""
+"""Tests for the version and schema endpoints."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""OpenAPI documents over HTTP, with their tags."""
+"""Tests for serving OpenAPI documents and their ETags."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Go clients over HTTP: they send protobuf, and get objects, lists, errors and watches in it."""
+"""Tests for protobuf over HTTP, as Go clients use it for requests, objects, lists, errors and watches."""
 
 from __future__ import annotations
 
@@ -126,7 +126,7 @@ async def test_subresources_accept_and_return_protobuf(api, http) -> None:
 
 
 def _message(body: bytes) -> bytes:
-    """What is inside an envelope."""
+    """Return the message inside a Kubernetes protobuf envelope."""
     assert body.startswith(MAGIC)
     return _fields(body[len(MAGIC) :])[1]
 
@@ -142,7 +142,7 @@ def _typed(item):
 
 
 async def _frame(response):
-    """(type, object) of the next event of a watch."""
+    """Read the next watch event and return its type and object."""
     (size,) = struct.unpack(">I", await response.content.readexactly(4))
     kind, extension = _fields(await response.content.readexactly(size))
     return kind.decode(), decode_envelope(_fields(extension)[0])

@@ -1,4 +1,4 @@
-"""An error's body is upstream's to the letter: the Python client's own tests compare it as text."""
+"""Tests that error bodies match upstream's exactly, because the Python client's tests compare them as text."""
 
 from __future__ import annotations
 

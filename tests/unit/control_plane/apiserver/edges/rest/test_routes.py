@@ -1,4 +1,4 @@
-"""What is remembered of a request changes nothing for the next."""
+"""Tests that data cached from one request does not affect the next."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tables and partial metadata, as clients ask for them."""
+"""Tests for Table and PartialObjectMetadata responses."""
 
 from __future__ import annotations
 

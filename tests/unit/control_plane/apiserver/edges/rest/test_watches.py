@@ -1,4 +1,4 @@
-"""Watches over HTTP: a line an event."""
+"""Tests for watches over HTTP, which send one event per line."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Aggregated APIs for gRPC clients."""
+"""Tests for gRPC calls to aggregated APIs."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ async def test_grpc_clients_reach_aggregated_apis(api, http, shelf) -> None:
 
 @scene("aggregated")
 async def test_grpc_call_cannot_reach_beyond_what_was_authorized(api, http, shelf) -> None:
-    """A name that the path to the other server leaves out would let one do to all what one may do to that one."""
+    """If the proxied path dropped the name, permission for one object would extend to the whole collection."""
     client = api.client()
     flavours = client.resource(GROUP, VERSION, "flavours")
     named, nameless = flavours.target("sweet", "default"), flavours.target("", "default", "status")

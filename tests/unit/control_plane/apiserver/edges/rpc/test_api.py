@@ -1,4 +1,4 @@
-"""argosy.v1.Api: lists and watches in messages of bounded size, and what its clients make of them."""
+"""Tests for argosy.v1.Api: lists and watches are sent in bounded messages that clients reassemble."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def large(number, size=4000):
 
 @scene("with_api")
 async def test_oversized_list_is_paginated_from_one_consistent_snapshot(api, *, monkeypatch):
-    """Objects changed meanwhile are as they were, by whatever way the list is asked for."""
+    """Changes made between pages are not visible, whichever list options are used."""
     monkeypatch.setattr(rpc_memory, "MAX_MESSAGE_BYTES", 60_000)
     monkeypatch.setattr(sdk_resource, "LIST_BYTES", 10_000)
     monkeypatch.setattr(storage, "PAGE_BYTES", 10_000)
@@ -55,7 +55,7 @@ async def test_oversized_list_is_paginated_from_one_consistent_snapshot(api, *, 
 
 
 def test_a_client_may_read_eight_long_lists_at_once() -> None:
-    """A server refuses all calls of a connection that has too much under way, renewals of leases among them."""
+    """The server rejects every call, even lease renewals, on a connection with too much unsent data."""
     assert 8 * sdk_resource.LIST_BYTES <= connection.MAX_UNSENT_BYTES
     assert 8 * grpc_api.MESSAGE_BYTES <= connection.MAX_UNSENT_BYTES
 
@@ -99,7 +99,7 @@ async def test_informer_syncs_a_list_larger_than_one_message(api, *, monkeypatch
 
 @scene("with_api")
 async def test_outline_lists_and_watches_carry_only_minimal_metadata(api, *, monkeypatch) -> None:
-    """Who keeps no more of them, as the garbage collector does, need not be sent all Secrets at each start."""
+    """This spares clients such as the garbage collector from downloading every Secret at startup."""
     monkeypatch.setattr(sdk_resource, "LIST_BYTES", 10_000)
     for number in range(10):
         obj = large(number)

@@ -1,4 +1,4 @@
-"""Logs over gRPC."""
+"""Tests for pod logs over gRPC."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The API server's connections to nodes: whom it believes."""
+"""Tests for which kubelets the API server trusts when it connects to nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the API server asks of a pod's node for clients that speak gRPC."""
+"""Tests for the kubelet requests that the API server makes on behalf of gRPC clients."""
 
 from __future__ import annotations
 

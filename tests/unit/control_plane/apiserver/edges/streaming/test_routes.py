@@ -1,4 +1,4 @@
-"""exec, attach and port-forward from a client through API server and node to a process, over every protocol."""
+"""Tests for exec, attach and port-forward through the API server and kubelet, over every protocol."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ async def websocket(path: Any, url: str, protocol: str) -> Any:
 
 
 async def collect(socket: Any) -> dict[int, bytes]:
-    """Everything until the server closes, by channel."""
+    """Read until the server closes the socket, and return the data by channel."""
     found: dict[int, bytes] = {}
     async with asyncio.timeout(20):
         async for message in socket:
@@ -66,7 +66,7 @@ async def test_output_and_exit_code(path: Any, *, protocol: str) -> None:
 
 @scene(stream_path)
 async def test_exec_accepts_a_command_of_hundreds_of_kilobytes(path: Any) -> None:
-    """Scripts are handed over as one word; upstream's servers take a mebibyte."""
+    """Scripts are passed as a single argument, and upstream accepts up to 1 MiB."""
     words = ["x" * 100_000] * 5
     async with websocket(path, command("echo", *words), V5) as ws:
         found = await collect(ws)
@@ -92,7 +92,7 @@ async def test_v5_ends_stdin_so_that_cat_ends(path: Any) -> None:
 
 @scene(stream_path)
 async def test_a_message_may_have_32_mebibytes(path: Any) -> None:
-    """As upstream's WebSocket library takes them: some clients send a file in one go."""
+    """This is the limit of upstream's WebSocket library. Some clients send a whole file in one message."""
     size = (32 << 20) - 1
     async with websocket(path, command("wc", "-c", stdin=True), V5) as ws:
         await ws.send_bytes(bytes((STDIN,)) + bytes(size))

@@ -1,4 +1,4 @@
-"""The real kubectl, in every version that the machine has, against the whole path."""
+"""Tests for the streaming subresources with every installed version of the real kubectl."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Logs of containers from a client through API server and node, and refusals as kubectl shows them."""
+"""Tests for container logs through the API server and kubelet, including the errors that kubectl shows."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Admission plug-ins that the server's flags leave out."""
+"""Tests for disabling admission plugins with flags."""
 
 from __future__ import annotations
 

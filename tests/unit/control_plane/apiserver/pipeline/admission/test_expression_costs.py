@@ -1,4 +1,4 @@
-"""What calls of functions may cost in policies and in webhooks' conditions."""
+"""Tests for the cost limits on CEL function calls in policies and webhook match conditions."""
 
 import pytest
 

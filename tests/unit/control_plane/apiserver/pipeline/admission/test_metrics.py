@@ -1,4 +1,4 @@
-"""What /metrics says of admission: of webhooks, of policies, and of its two steps."""
+"""Tests for the metrics of admission webhooks, policies, and the mutating and validating phases."""
 
 import asyncio
 

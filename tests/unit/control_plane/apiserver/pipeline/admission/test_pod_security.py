@@ -1,4 +1,4 @@
-"""Pod security: what namespaces refuse or warn of by their labels, in upstream's words."""
+"""Tests that Pod Security admission rejects or warns by namespace label, with upstream's messages."""
 
 from __future__ import annotations
 

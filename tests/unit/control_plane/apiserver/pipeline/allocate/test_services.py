@@ -1,4 +1,4 @@
-"""Addresses and ports of Services: given, kept, given back, and never given twice."""
+"""Tests for allocating, keeping and releasing the cluster IPs and node ports of Services."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ async def test_node_ports_are_allocated_and_released_with_the_service_type(api) 
 
 @scene("with_api")
 async def test_load_balancer_releases_node_ports_only_when_they_are_removed(api) -> None:
-    """Those that are taken out; who only says that it needs none keeps what it has."""
+    """Setting allocateLoadBalancerNodePorts to false does not by itself release existing ports."""
     services, none = services_of(api), {"allocateLoadBalancerNodePorts": False}
     made = await services.create(service("s", "LoadBalancer"))
     (port,) = made["spec"]["ports"]

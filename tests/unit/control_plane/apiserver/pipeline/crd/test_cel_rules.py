@@ -1,4 +1,4 @@
-"""CEL rules as they are written: compiled against the schema."""
+"""Tests for compiling a CRD's CEL rules against its schema."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ AT = "v.schema.openAPIV3Schema"
 
 
 def complaints(root, **rest):
-    """Of a version with this schema: {path below the schema: message}."""
+    """Validate a CRD version with this schema, and return the error messages by path within the schema."""
     found = check_version({"schema": {"openAPIV3Schema": root}, **rest}, "v")
     return {error.field.removeprefix(AT).removeprefix("."): error.message for error in found}
 

@@ -1,4 +1,4 @@
-"""Printer columns of custom resources."""
+"""Tests for the printer columns of custom resources."""
 
 from __future__ import annotations
 

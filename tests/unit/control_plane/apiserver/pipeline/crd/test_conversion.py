@@ -1,4 +1,4 @@
-"""Custom resources converted by a webhook: what is asked, what is believed, and what happens when it fails."""
+"""Tests for CRD conversion webhooks: requests, response validation and failures."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ PARTS = {
 
 
 class Hook:
-    """v1 has cronSpec, v2 its parts."""
+    """A fake conversion webhook between v1, which has `cronSpec`, and v2, which splits that field in two."""
 
     def __init__(self) -> None:
         self.http = MemoryHttp()
@@ -130,7 +130,7 @@ async def test_reads_and_writes_go_through_the_webhook_once_per_object(api, hook
 
 @scene("with_hook")
 async def test_fields_lost_in_conversion_are_missing_from_the_write_response(api, hook) -> None:
-    """So that authors see that their versions do not go there and back: v1 has no zone."""
+    """This shows authors that their conversion does not round-trip. Here v1 has no `zone`."""
     tabs, watching = cron_tabs(api, "v2"), cron_tabs(api, "v2").watch(initial_events=True)
     seen = asyncio.create_task(_specs(watching, 3))
     new = {**cron_tab("a", "v2"), "spec": {"minute": "5", "rest": "* * * *", "zone": "CET"}}
@@ -345,7 +345,7 @@ async def test_conversion_batches_are_bounded_by_size(api, hook, *, monkeypatch)
 
 @scene("with_api")
 async def test_write_response_is_pruned_and_defaulted_by_the_storage_version(api) -> None:
-    """And its defaults are there at once; those of another version are for who writes in that one."""
+    """The storage version's defaults appear at once; another version's apply only to writes in that version."""
     one = {"cronSpec": {"type": "string"}, "a": {"type": "string", "default": "c"}}
     two = {"cronSpec": {"type": "string"}, "a": {"type": "string"}, "b": {"type": "string", "default": "d"}}
     versions = [

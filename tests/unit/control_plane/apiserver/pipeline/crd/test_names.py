@@ -1,4 +1,4 @@
-"""Which names a definition gets."""
+"""Tests for the accepted names of CRDs."""
 
 from __future__ import annotations
 

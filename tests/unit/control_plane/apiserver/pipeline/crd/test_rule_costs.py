@@ -1,4 +1,4 @@
-"""What CEL rules are estimated to cost: kube-apiserver 1.36's own figures, and its words for those too dear."""
+"""Tests that CEL cost estimates and over-budget messages match those of kube-apiserver 1.36."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ SPEC = object_of(
 
 
 def complaints(spec, old=None):
-    """The first of each place."""
+    """Validate a schema and return the first error message for each field."""
     version = {"schema": {"openAPIV3Schema": object_of(spec=spec)}}
     found = check_version(version, "v", version if old else None)
     return {each.field: each.message for each in reversed(found)}
@@ -57,7 +57,7 @@ def ruled(schema, *rules, **rest):
 
 @pytest.fixture
 def costs(monkeypatch):
-    """What rules were found to cost."""
+    """Collect the estimated cost of each rule."""
     found = []
     monkeypatch.setattr(RuleCosts, "add", lambda _self, cost, _path: found.append(cost))
     return found
@@ -131,7 +131,7 @@ def test_estimated_rule_costs_match_upstream(costs, rule, cost):
 
 
 def test_rule_cost_is_multiplied_by_its_maximum_cardinality(costs):
-    """Without a bound, as often as a request can hold it."""
+    """Without a declared maximum, the cardinality is as many values as fit in a request."""
     rule = "self == 'abc'"
     complaints(items(ruled(text(10), rule), 7))
     complaints({"type": "object", "additionalProperties": items(ruled(text(10), rule), 7), "maxProperties": 5})

@@ -1,4 +1,4 @@
-"""CEL rules on objects: messages, transition rules, costs."""
+"""Tests for evaluating CEL rules on objects: messages, transition rules and costs."""
 
 from __future__ import annotations
 

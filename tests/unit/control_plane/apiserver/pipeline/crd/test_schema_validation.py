@@ -1,4 +1,4 @@
-"""What a CustomResourceDefinition may say, in upstream's words where it may not."""
+"""Tests for CRD schema validation, with upstream's error messages."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ AT = "v.schema.openAPIV3Schema"
 
 
 def complaints(root, **rest):
-    """Of a version with this schema: {path below the schema: message}."""
+    """Validate a CRD version with this schema, and return the error messages by path within the schema."""
     found = check_version({"schema": {"openAPIV3Schema": root}, **rest}, "v")
     return {error.field.removeprefix(AT).removeprefix("."): error.message for error in found}
 
@@ -240,7 +240,7 @@ async def test_crd_has_a_status_subresource(api) -> None:
 
 
 def big_schema():
-    """As large as those of prometheus-operator: some 300 KB."""
+    """Build a schema of about 300 KB, as large as those of prometheus-operator."""
 
     def level(depth, name):
         fields = {

@@ -1,4 +1,4 @@
-"""Definitions and objects with something wrong anywhere: refused or taken, never an error of the server's own."""
+"""Fuzz tests: malformed CRDs and custom resources are accepted or rejected, but never cause an internal error."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ SERVED = 250 if SOAKING else 6
 
 
 def places(value, path=()):
-    """Every place inside a value."""
+    """Yield the path of every value nested inside `value`."""
     items = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
     for key, item in items:
         yield (*path, key)

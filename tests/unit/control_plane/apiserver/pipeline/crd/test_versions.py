@@ -1,4 +1,4 @@
-"""Custom resources through the API: what comes out after what went in."""
+"""Tests for writing custom resources through the API and reading them back."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ async def test_status_subresource_is_separate_when_the_crd_enables_it(api) -> No
 
 @scene("with_api")
 async def test_new_custom_resource_gets_the_status_default_of_its_schema(api) -> None:
-    """As Gateways wait for a controller."""
+    """Gateways use such a default to show that they are waiting for a controller."""
     pending = {"type": "object", "default": {"phase": "Pending"}, "properties": {"phase": {"type": "string"}}}
     given = schema(SPEC)
     given["openAPIV3Schema"]["properties"]["status"] = pending
@@ -291,7 +291,7 @@ async def test_a_custom_kind_named_like_a_built_in_one_is_deleted_like_any_other
 
 @scene("with_api")
 async def test_wrongly_typed_status_leaves_the_object_without_managed_fields(api) -> None:
-    """A write of the object itself does not set its status, which therefore is not complained of."""
+    """A write to the main resource ignores status, so an invalid status is not an error."""
     whole = schema()
     whole["openAPIV3Schema"]["properties"]["status"] = {
         "type": "object",

@@ -1,4 +1,4 @@
-"""Certificate requests are approved by their subresource only."""
+"""Tests that CSRs can be approved only through the approval subresource."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Binding: once, and for good."""
+"""Tests that a pod can be bound to a node only once."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Debug containers come by their subresource only, and stay."""
+"""Tests that ephemeral containers are added only through their subresource and cannot be removed."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ async def test_ephemeral_containers_are_added_only_through_their_subresource(api
     await refused(api.pods.update(made), 422)
     changed = await api.pods.update(made, subresource="ephemeralcontainers")
     assert [item["name"] for item in changed["spec"]["ephemeralContainers"]] == ["debug"]
-    # A client that leaves out what is empty or has its default says the same.
+    # Omitting empty or defaulted fields does not count as a change.
     changed["spec"]["ephemeralContainers"].append({"name": "second", "image": "busybox:1"})
     changed["spec"]["ephemeralContainers"][0] = debug
     changed = await api.pods.update(changed, subresource="ephemeralcontainers")

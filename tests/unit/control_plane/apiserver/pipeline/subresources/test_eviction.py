@@ -1,4 +1,4 @@
-"""Eviction: refused where a budget is spent."""
+"""Tests that an eviction is rejected when its PDB allows no more disruptions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Namespaces end by their subresource finalize."""
+"""Tests for removing namespaces through the finalize subresource."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""pods/resize through a whole API server: every verb, who may, and what quotas, ranges and the node say."""
+"""Tests for pods/resize: verbs, authorization, quotas, LimitRanges and node capacity."""
 
 from __future__ import annotations
 

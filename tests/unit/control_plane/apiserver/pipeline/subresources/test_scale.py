@@ -1,4 +1,4 @@
-"""The scale subresource of built-in kinds."""
+"""Tests for the scale subresource of built-in kinds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""TokenRequests: of which pods a node gets tokens."""
+"""Tests for which pods a node may request service account tokens for."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Server-side apply through the API: what merges, what conflicts."""
+"""Tests for merges and conflicts in server-side apply."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Bodies of writes: what is refused, and what is told of it."""
+"""Tests for the errors and warnings that request bodies produce."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ async def test_force_is_for_apply_only(_api, http) -> None:
 
 @scene("with_rest")
 async def test_pod_spec_warnings_are_sent_on_create_and_on_workload_spec_changes(api, http) -> None:
-    """And again when the specification changes, but for pods, which controllers change all the time."""
+    """Pod updates do not repeat the warnings, because controllers update pods constantly."""
     await api.account()
     old = {"node-role.kubernetes.io/master": ""}
     said = 'nodeSelector[node-role.kubernetes.io/master]: use \\"node-role.kubernetes.io/control-plane\\" instead'

@@ -1,4 +1,4 @@
-"""What one bad object may cost: its answer tells the first errors, and is no larger than some of them."""
+"""Tests that the response to a very invalid object lists only the first errors and has a bounded size."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Fields that upstream's types always write, be they empty: clients refuse objects without them."""
+"""Tests for fields that upstream serializes even when empty, because clients reject objects without them."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ LEFT_OUT = {
         ("template", "spec", "containers", 0, "livenessProbe", "httpGet", "httpHeaders", 0, "value"), "",
     ),
 }  # fmt: skip
-"""By resource: apiVersion, kind, content, and the field that it has afterwards."""
+"""For each resource: apiVersion, kind, content, the path of the omitted field, and the value it is given."""
 
 
 def made(plural, name="a"):
@@ -63,7 +63,7 @@ async def test_omitted_required_fields_are_returned_empty(api, *, plural) -> Non
 @pytest.mark.parametrize("plural", ["statefulsets", "networkpolicies", "endpointslices"])
 @scene("with_api")
 async def test_required_fields_are_filled_in_for_objects_from_earlier_releases(api, *, plural) -> None:
-    """Or the next update would count as a change of the specification, and be refused for a StatefulSet."""
+    """Otherwise the next update would count as a spec change, which is rejected for a StatefulSet."""
     path, empty = LEFT_OUT[plural][3:]
     stored = await resource(api, plural).create(made(plural))
     old = meta.copy(stored)

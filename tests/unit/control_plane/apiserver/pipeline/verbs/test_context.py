@@ -1,4 +1,4 @@
-"""Dry runs of every verb: answered like others, and nothing is stored."""
+"""Tests that a dry run of each verb returns the normal response and stores nothing."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Create: what comes out of the API after what went in."""
+"""Tests for the create verb."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ async def test_events_accept_unqualified_finalizer_names(_api, http) -> None:
 
 @scene("with_rest")
 async def test_hpa_with_an_empty_scaling_policy_list_is_rejected(_api, http) -> None:
-    """Left out they have defaults."""
+    """Omitted policies get defaults, but an explicit empty list does not."""
     path = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
     for policies, code in (({}, 201), ({"policies": []}, 422)):
         spec = {**SCALING, "behavior": {"scaleUp": policies}}

@@ -1,4 +1,4 @@
-"""A PUT or an apply that makes its object is a create: it needs that permission, and means no object that was."""
+"""Tests that a PUT or apply that creates an object needs create permission and may not name an old UID."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ RBAC = "rbac.authorization.k8s.io"
 
 
 async def allow(api, user, group, resource, verbs):
-    """A cluster role of these verbs, bound to `user`, known to the server when this returns."""
+    """Grant `user` these verbs cluster-wide, and wait until the server has seen the binding."""
     rule = {"apiGroups": [group], "resources": [resource], "verbs": verbs}
     role = {"apiVersion": f"{RBAC}/v1", "kind": "ClusterRole", "metadata": {"name": user}, "rules": [rule]}
     reference = {"kind": "ClusterRole", "name": user, "apiGroup": RBAC}
@@ -78,7 +78,7 @@ OTHER = f'metadata.uid: Invalid value: "{UID}": field is immutable'
 
 @scene("with_api")
 async def test_apply_with_a_stale_uid_is_rejected(api) -> None:
-    """One that was applied with its uid: there is none, or one that was made anew under the name."""
+    """The object with that UID is either gone or has been replaced by another of the same name."""
     applied = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c", "uid": UID}}
     for code, message in ((409, GONE), (422, OTHER)):
         with pytest.raises(ApiError) as caught:

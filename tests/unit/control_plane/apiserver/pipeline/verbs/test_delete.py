@@ -1,4 +1,4 @@
-"""Delete and deletecollection: finalizers, propagation, preconditions, selectors, pages."""
+"""Tests for delete and deletecollection: finalizers, propagation, preconditions, selectors and paging."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ async def test_jobs_and_replication_controllers_orphan_their_pods_by_default(api
     merge = {"Content-Type": "application/merge-patch+json"}
 
     async def deleted(path, spec, query=""):
-        """Create and delete; the finalizers that are left, and the warnings."""
+        """Create and delete an object, and return its remaining finalizers and the warnings."""
         await http.call("POST", path, json={"metadata": {"name": "x"}, "spec": {"template": template, **spec}})
         response, answer = await http.call("DELETE", f"{path}/x{query}")
         await http.call("PATCH", f"{path}/x", json={"metadata": {"finalizers": None}}, headers=merge)
@@ -126,7 +126,7 @@ async def test_deleting_a_namespace_does_not_increment_its_generation(_api, http
 
 @scene("with_api")
 async def test_a_collection_is_deleted_in_pages(api) -> None:
-    """Of what there was when the first was asked for."""
+    """All pages come from the snapshot taken for the first page."""
     for name in "abcde":
         await api.configmaps.create(config_map(name))
     first = await api.configmaps.delete_collection(namespace="default", limit=2)

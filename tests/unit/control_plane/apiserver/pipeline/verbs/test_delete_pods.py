@@ -1,4 +1,4 @@
-"""What is told of a pod that is deleted: to who deletes it, and to the node that watches it."""
+"""Tests for what the deleting client and the watching node see when a pod is deleted."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.unit.control_plane.apiserver.conftest import running
 
 
 async def events_until_gone(api, version):
-    """[(type, seconds that are left)] of all that is told after `version`."""
+    """Return (event type, grace period) for each watch event after `version`, up to the deletion."""
     told = []
     async for event in api.pods.watch(namespace="default", resource_version=version):
         told.append((event.type, meta.metadata(event.object).get("deletionGracePeriodSeconds")))
@@ -84,7 +84,7 @@ async def test_repeated_delete_keeps_the_zero_grace_period_of_a_finalized_pod(ap
 
 @scene(real_time)
 async def test_shortened_grace_period_never_ends_in_the_past(*, tmp_path) -> None:
-    """Where all of it has passed, a second is left: the pod still ends in order."""
+    """If the new period has already passed, one second remains so that the pod still stops gracefully."""
     clock = ClockAhead()
     async with running(tmp_path, clock=clock) as api:
         await api.account()

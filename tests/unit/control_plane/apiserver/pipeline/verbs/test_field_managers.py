@@ -1,4 +1,4 @@
-"""Who owns which field of a built-in object, by the names of the version that it was written in."""
+"""Tests for field ownership of built-in objects, recorded in the API version of each write."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def manifest(api_version, kind, **spec):
 
 
 def owners(obj):
-    """By operation and apiVersion, the fields of spec and metadata."""
+    """Return an object's managed fields, keyed by operation and apiVersion."""
     return {
         (entry["operation"], entry["apiVersion"]): entry["fieldsV1"]
         for entry in obj["metadata"].get("managedFields", ())
@@ -64,7 +64,7 @@ async def test_hpa_managed_fields_are_tracked_in_both_versions(api) -> None:
 )
 @scene("with_api")
 async def test_ownership_of_implicitly_written_workload_fields(api, *, plural, kind, owned) -> None:
-    """A service name that is written though it is empty has no owner; the count of a template's changes has one."""
+    """An empty serviceName has no owner, but the template generation annotation has one."""
     wanted = manifest("apps/v1", kind, selector={"matchLabels": LABELS}, template=TEMPLATE)
     created = await api.client().resource("apps", "v1", plural).create(wanted)
     fields = owners(created)["Update", "apps/v1"]
@@ -145,7 +145,7 @@ async def test_dropped_node_status_config_is_still_owned(api) -> None:
 
 @scene("with_api")
 async def test_applying_null_to_another_managers_field_conflicts(api) -> None:
-    """As charts write it who leave the replicas to an autoscaler."""
+    """Helm charts write `replicas: null` when they leave scaling to an autoscaler."""
     deployments = api.client().resource("apps", "v1", "deployments")
     spec = {"selector": {"matchLabels": LABELS}, "template": TEMPLATE}
     await deployments.create(manifest("apps/v1", "Deployment", replicas=3, **spec))
@@ -157,7 +157,7 @@ async def test_applying_null_to_another_managers_field_conflicts(api) -> None:
 
 @scene("with_api")
 async def test_csr_spec_has_no_field_owner(api) -> None:
-    """It never changes: who applies another one takes nothing from anybody, and nothing comes of it."""
+    """The spec is immutable, so applying a different one neither conflicts nor changes anything."""
     requests = api.client().resource("certificates.k8s.io", "v1", "certificatesigningrequests")
     pem = b"-----BEGIN CERTIFICATE REQUEST-----\n-----END CERTIFICATE REQUEST-----\n"
     spec = {"request": b64encode(pem).decode(), "signerName": "example.com/s", "usages": ["client auth"]}
@@ -173,7 +173,7 @@ async def test_csr_spec_has_no_field_owner(api) -> None:
 
 @scene("with_api")
 async def test_fields_added_by_admission_or_the_server_are_unowned(api) -> None:
-    """Or an apply that takes over from its client-side kind would remove it."""
+    """Otherwise migrating from client-side to server-side apply would remove them."""
     await api.account()
     made = await api.pods.create(pod())
     assert made["status"]["phase"] == "Pending" and made["spec"]["volumes"] and made["spec"]["tolerations"]
@@ -213,7 +213,7 @@ async def test_omitted_role_rules_are_unowned(api):
 
 @scene("with_api")
 async def test_an_object_that_is_too_large_with_its_managed_fields_is_stored_without(api) -> None:
-    """Upstream does so at each write: 25,000 keys are 1.1 MB, and as much again to say whose they are."""
+    """Upstream does this on every write. 25,000 keys take 1.1 MB, and their managedFields as much again."""
     data = {f"key-{number:030}": "v" for number in range(25_000)}
     large = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "namespace": "default"}, "data": data}
     made = await api.configmaps.create(large)

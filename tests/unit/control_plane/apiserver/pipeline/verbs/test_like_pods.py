@@ -1,4 +1,4 @@
-"""Pods of one template are judged by their kind's rules once, and no other pod gets by with them."""
+"""Tests that validation is cached for pods of one template, and that other pods never reuse the result."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ PODS = "/api/v1/namespaces/default/pods"
 
 
 async def fate(http, obj):
-    """(code, whether there is a warning)"""
+    """Create a pod, and return the status code and whether there was a warning."""
     response, _ = await http.call("POST", PODS, json=obj)
     return response.status, "Warning" in response.headers
 

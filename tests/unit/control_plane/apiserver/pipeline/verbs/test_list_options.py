@@ -1,4 +1,4 @@
-"""Options of lists and watches: what means nothing is refused in upstream's words."""
+"""Tests that invalid list and watch options are rejected with upstream's messages."""
 
 from __future__ import annotations
 

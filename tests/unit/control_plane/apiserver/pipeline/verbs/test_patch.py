@@ -1,4 +1,4 @@
-"""What patches are told that leave no object of their kind, in kube-apiserver's words."""
+"""Tests that patches producing an invalid object get kube-apiserver's error messages."""
 
 from __future__ import annotations
 
@@ -149,7 +149,7 @@ async def test_patch_cannot_change_immutable_metadata(api, *, key, value) -> Non
 
 @scene("with_rest")
 async def test_a_patch_cannot_give_an_object_another_uid(_api, http) -> None:
-    """Controllers name the uid to mean just that object."""
+    """Controllers include the UID to make sure they patch that exact object."""
     await http.call("POST", CONFIG_MAPS, json={"metadata": {"name": "a"}})
     for headers, query in ((MERGE, ""), (APPLY, "?fieldManager=a")):
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "uid": "abc"}}

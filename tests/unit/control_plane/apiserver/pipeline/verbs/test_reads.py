@@ -1,4 +1,4 @@
-"""Reads: resource versions, paging, expiry."""
+"""Tests for resource versions, paging and expiry in reads."""
 
 from __future__ import annotations
 
@@ -123,7 +123,7 @@ async def test_two_servers_on_one_store_see_each_others_writes_at_once(api, *, t
 
 @scene("with_api")
 async def test_consistent_read_completes_after_a_write_to_a_foreign_etcd_key(api) -> None:
-    """The store's revision may be a foreign key's: a read asks for progress, else it would wait for ever."""
+    """etcd's latest revision may belong to an unwatched key, so the read must request watch progress or hang."""
     request = pb_txn(b"elsewhere")
     await api.server.parts.store.client.txn(request)
     assert (await api.configmaps.list()).items == []

@@ -1,4 +1,4 @@
-"""Label and field selectors."""
+"""Tests for label and field selectors."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ UNKNOWN_FIELD = '"spec.x" is not a known field selector: only "metadata.name", "
 @pytest.mark.parametrize(
     ("path", "message"),
     [
-        ("/api/v1/persistentvolumes", UNKNOWN_FIELD),  # what Argosy's own parts select by is not offered
+        ("/api/v1/persistentvolumes", UNKNOWN_FIELD),  # Argosy's internal selectors are not exposed
         ("/apis/apps/v1/replicasets", UNKNOWN_FIELD),
         ("/apis/batch/v1/jobs", 'field label "spec.x" not supported for Job'),
         ("/api/v1/pods", "field label not supported: spec.x"),

@@ -1,4 +1,4 @@
-"""Update: stale and blind ones, whose object it is, and codes and words of kube-apiserver 1.36."""
+"""Tests for stale and unconditional updates and object identity, with kube-apiserver 1.36's errors."""
 
 from __future__ import annotations
 
@@ -119,11 +119,11 @@ async def test_events_are_mutable_only_through_the_core_api(api) -> None:
 
 @scene("with_rest")
 async def test_an_update_repeats_warnings_where_upstream_does(api, http):
-    """Of claims at each; of a Deployment when its spec changes."""
+    """PVCs warn on every update, Deployments only when their spec changes."""
     merge = {"Content-Type": "application/merge-patch+json"}
 
     async def warnings(path, obj, **spec):
-        """Of a creation, of another label, and of another spec."""
+        """Return the warning counts for a create, a label change and a spec change."""
         name = {"name": "x", **obj.pop("metadata", {})}
         told = [await http.call("POST", path, json={**obj, "metadata": name})]
         for change in ({"metadata": {"labels": {"a": "b"}}}, {"spec": spec}):

@@ -52,7 +52,7 @@ SERVED = {"group": "g.example.com", "version": "v1", "groupPriorityMinimum": 10,
 
 
 def told(kind, **more):
-    """A status with one condition."""
+    """Build a status with one condition."""
     return {"conditions": [{"type": kind, "status": "True", "reason": "Told", "message": "m", **more}]}
 
 
@@ -93,7 +93,7 @@ KINDS = {
     "APIService": (SERVED, told("Told"), NOTHING),
     "ValidatingAdmissionPolicy": (MATCHED, {"observedGeneration": 7}, NOTHING),
 }
-"""Kind to a spec, a status, and the metadata that a write of the status changes as well."""
+"""For each kind: a spec, a status, and the metadata fields that a status write also changes."""
 NAMES = {"CustomResourceDefinition": "things.stable.example.com", "APIService": "v1.g.example.com"}
 CORE = "/api/v1/namespaces/default"
 APPS = "/apis/apps/v1/namespaces/default"
@@ -138,7 +138,7 @@ async def test_custom_resource_status_update_changes_only_the_status(api) -> Non
 
 
 async def written(resource, obj, status):
-    """The metadata that a write of the status changed, as well as the status and nothing else."""
+    """Assert that status and spec are written separately, and return the metadata fields a status write changed."""
     name, space = meta.name(obj), meta.namespace(obj)
     made = await resource.create(obj)
     same = await resource.patch(name, {"status": status}, namespace=space)
@@ -200,7 +200,7 @@ async def test_node_status_config_is_dropped(_api, http) -> None:
 
 @scene("with_api")
 async def test_metadata_applied_via_status_is_owned_only_where_it_is_persisted(api) -> None:
-    """A cloud's controller takes its finalizer back by leaving it out."""
+    """A cloud controller removes its finalizer by omitting it from the next apply."""
 
     async def applied(objects, obj, **metadata):
         about = {key: obj["metadata"][key] for key in ("name", "namespace") if key in obj["metadata"]}

@@ -1,4 +1,4 @@
-"""Watch: states to begin with, changes since a version, selectors, bookmarks, expiry."""
+"""Tests for watches: initial events, resuming from a version, selectors, bookmarks and expiry."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reviews of access with selectors: what a node may list of its own, and what is wrong with a selector."""
+"""Tests for access reviews with selectors, including node-scoped lists and invalid selectors."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ async def test_access_review_takes_field_selectors_into_account(api) -> None:
 
 @scene("with_api")
 async def test_unparsable_selector_is_ignored_and_reported_as_evaluation_error(api) -> None:
-    """As kube-apiserver says it."""
+    """The messages match kube-apiserver's."""
     unknown = _requirement("a", "Foo")
     cases = [
         ({"fieldSelector": {"rawSelector": "!!"}}, f"{PATH}.fieldSelector ignored due to parse error"),
@@ -72,7 +72,7 @@ async def test_invalid_selector_attributes_are_rejected(api) -> None:
 
 @scene("with_rest")
 async def test_invalid_access_review_specs_are_rejected_like_upstream(api, http) -> None:
-    """As kube-apiserver refuses them, in its order."""
+    """The errors and their order match kube-apiserver's."""
     pods, path = {"verb": "get", "resource": "pods"}, {"verb": "get", "path": "/x"}
     one = "spec.resourceAttributes: exactly one of nonResourceAttributes or resourceAttributes must be specified"
     both = "spec.nonResourceAttributes: cannot be specified in combination with resourceAttributes"

@@ -1,4 +1,4 @@
-"""Who a token's bearer is: TokenReviews."""
+"""Tests for TokenReviews."""
 
 from __future__ import annotations
 

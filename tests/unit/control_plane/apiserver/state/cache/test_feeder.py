@@ -1,4 +1,4 @@
-"""How the caches follow a store: revisions in parts, own writes, and members that are alive or not."""
+"""Tests for keeping the watch caches in sync with etcd: fragmented revisions, local writes and member failures."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ async def test_buffer_overflow_while_filling_a_cache_loses_no_changes(*, monkeyp
 
 @scene(virtual_time)
 async def test_own_writes_are_retained_only_until_the_watch_delivers_them(*, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Most come back before the write is answered. Held for ever, large ones would fill the memory."""
+    """Most arrive by watch before the write returns. Keeping large ones forever would exhaust memory."""
     monkeypatch.setattr(feeders, "OWN_BYTES", 10_000)
     world = World()
     await world.serve()

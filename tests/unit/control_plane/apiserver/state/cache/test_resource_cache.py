@@ -1,4 +1,4 @@
-"""Lists and pages come from the cache in the order of their keys, whatever changed before."""
+"""Tests that the cache returns lists and pages in key order after any sequence of changes."""
 
 import random
 from itertools import islice

@@ -1,4 +1,4 @@
-"""Watchers that fall behind, and how much a cache remembers for them."""
+"""Tests for slow watchers and how much history the cache keeps for them."""
 
 from __future__ import annotations
 

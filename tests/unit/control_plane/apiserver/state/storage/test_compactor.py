@@ -1,4 +1,4 @@
-"""History is dropped while the cluster runs, also when it is what fills the store."""
+"""Tests that etcd history is compacted at run time, even when it has filled the quota."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Encryption at rest: what the store really holds, rotation of keys, wrong keys, and a vault behind a KMS plug-in."""
+"""Tests for encryption at rest: stored bytes, key rotation, wrong keys and KMS plugins."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ async def test_keys_are_rotated_while_the_server_runs(*, tmp_path: Path) -> None
     path.write_text(config((["secrets"], [{"identity": {}}])))
 
     async def sealed_with(api, name: str) -> None:
-        """The file is followed; then every secret is written again, as docs/kubernetes/storage.md says."""
+        """Rewrite every Secret until it is encrypted with key `name`, as docs/kubernetes/storage.md describes."""
         secrets = api.client().resource("", "v1", "secrets")
         prefix = f"k8s:enc:aesgcm:v1:{name}:".encode() if name else b"{"
         async with asyncio.timeout(20):
@@ -322,7 +322,7 @@ def test_malformed_encryption_config_is_rejected(text: str) -> None:
 
 
 class Vault:
-    """A plug-in, and providers of API servers that use it, on a network in memory."""
+    """A KMS plugin and the API server providers that use it, on an in-memory network."""
 
     def __init__(self) -> None:
         self.host = Host(HandClock(), SeededRng(1), RealDisk())

@@ -1,4 +1,4 @@
-"""The API server while its store is away, cut off, or answers without having been heard."""
+"""Tests for the API server when etcd is down or partitioned, or its responses are lost."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ OBJECT = b'{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"%s","namesp
 
 
 class Two:
-    """One store behind two addresses on two hosts."""
+    """One etcd served at two addresses on two hosts."""
 
     def __init__(self) -> None:
         self.host = Host(RealClock(), SeededRng(1), RealDisk())
@@ -57,7 +57,7 @@ async def test_calls_and_watch_fail_over_to_the_other_endpoint(*, monkeypatch):
 
 @scene(real_time)
 async def test_failure_of_an_abandoned_shared_read_is_not_reported(*, monkeypatch):
-    """Callers that share a read of the revision may all be gone when it fails: nothing is left to be reported."""
+    """If every caller of a shared revision read is gone when it fails, asyncio must not log the exception."""
     monkeypatch.setattr(etcd_client, "GIVE_UP_S", 0.05)
     reported = []
     asyncio.get_running_loop().set_exception_handler(lambda loop, context: reported.append(context["message"]))
@@ -107,7 +107,7 @@ async def test_write_with_a_lost_response_is_not_reported_as_a_conflict(*, monke
 
 @scene(real_time)
 async def test_delayed_duplicate_create_has_no_effect(*, monkeypatch):
-    """A member may hold what it cannot pass on, and do so when the object was made by another and is gone again."""
+    """A member may forward a write late, after a retry has created the object and it has been deleted again."""
     monkeypatch.setattr(etcd_client, "ATTEMPT_TIMEOUT_S", 0.1)
     two = Two()
     local = two.local.methods()
@@ -126,7 +126,7 @@ async def test_delayed_duplicate_create_has_no_effect(*, monkeypatch):
     answer = pb.TxnResponse.FromString(await local.unary["/etcdserverpb.KV/Txn"](late, Call("late")))
     assert not answer.succeeded
     assert await two.store.read(key) is None and await two.store.read("/registry/ranges/ip") is None
-    # A client that knows only the fence of before learns of the new one, and is not held up.
+    # A client with an outdated fence learns the new one and is not blocked.
     other = Store(EtcdClient(two.network.host("other"), ["s2:1"]), Transformer(two.host))
     await other.create(key, OBJECT % (b"a", b"2"))
     try:

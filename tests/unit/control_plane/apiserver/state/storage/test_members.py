@@ -1,4 +1,4 @@
-"""An API server learns who the store's members are, and gives up no endpoint that works for one that does not."""
+"""Tests that the API server discovers etcd members and never swaps a working endpoint for a broken one."""
 
 from __future__ import annotations
 
@@ -32,21 +32,21 @@ GRANT = "/etcdserverpb.Lease/LeaseGrant"
 
 
 class Stores:
-    """Stores behind addresses, which say of themselves what a test wants."""
+    """Fake etcd endpoints that report the member list a test sets."""
 
     def __init__(self) -> None:
         self.host = virtual.virtual_host(asyncio.get_running_loop(), 1)
         self.network = MemoryNetwork(self.host.rng)
         self.listed: list[pb.Member] = []
         self.asked: list[str] = []
-        """Method and address."""
+        """The calls received, each as a method and a host name."""
         self.store = LocalStore(self.host)
 
     def lists(self, *urls: str) -> None:
         self.listed = [pb.Member(ID=at, name=f"m{at}", clientURLs=[url]) for at, url in enumerate(urls, 1)]
 
     async def serve(self, *names: str, store: LocalStore | None = None) -> None:
-        """At port 1 of hosts of these names."""
+        """Serve etcd on port 1 of each named host."""
         methods = (store or self.store).methods()
         for name in names:
 
@@ -128,7 +128,7 @@ async def test_new_members_are_discovered_periodically_and_on_failure() -> None:
 
 @scene(virtual_time)
 async def test_advertised_endpoint_is_used_only_if_it_is_the_same_etcd_cluster() -> None:
-    """Members say `localhost` where nobody told them better, and there may be another etcd, with the same id."""
+    """Members advertise `localhost` by default, where a different etcd with the same cluster ID may listen."""
     stores = Stores()
     other = LocalStore(stores.host, "other")
     assert other.machine.cluster_id == stores.store.machine.cluster_id
@@ -263,7 +263,7 @@ def test_corrupt_endpoints_file_is_ignored(content: str, tmp_path) -> None:
 
 @scene(virtual_time)
 async def test_requests_do_not_wait_for_a_removed_member() -> None:
-    """Neither writes nor consistent reads, though it lived on for a heartbeat, and the watch was there."""
+    """This covers writes and consistent reads, even if the member held the watch and runs for another heartbeat."""
     cluster = Changing(3, heartbeat_interval_s=0.5)
     operator = Operator(cluster, "operator")
     for name in ("m2", "m3"):
@@ -289,7 +289,7 @@ async def test_requests_do_not_wait_for_a_removed_member() -> None:
 
 
 def writes(store: Store) -> list[Callable[[], Awaitable[object]]]:
-    """Four writers; each creates one object after the other."""
+    """Return four functions that each create a new object on every call."""
 
     def writer(at: int) -> Callable[[], Awaitable[object]]:
         numbers = itertools.count()

@@ -1,4 +1,4 @@
-"""Reads of the store: pages that fit a message, and revisions of what was stored."""
+"""Tests for etcd reads: pages that fit in one message, and the revisions of stored objects."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Values and field names as CEL sees them."""
+"""Tests for how values and field names appear in CEL."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ WORDS = [
 
 @pytest.mark.parametrize("word", WORDS)
 def test_reserved_word_field_is_accessible_plain_or_escaped(word):
-    """The JobSet operator's definition has such a rule."""
+    """The JobSet operator's CRD has such a rule."""
     given = {word: TEXT, "place": {**OBJECT, "properties": {word: TEXT}}}
     rules = [
         f"!has(self.place) || !has(self.place.{word}) || size(self.place.{word}) == 0",

@@ -1,4 +1,4 @@
-"""Expressions whose loops are too many for the library in one go."""
+"""Tests for CEL expressions with more iterations than the CEL library allows in one evaluation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Server-side apply: merging, ownership, conflicts, pruning, no-ops; upstream's words."""
+"""Tests for server-side apply: merging, ownership, conflicts, pruning, no-ops and upstream's messages."""
 
 import json
 from typing import Any
@@ -278,7 +278,9 @@ _STEPS = st.lists(st.tuples(st.sampled_from(["one", "two", "three"]), _DATA, st.
 
 @given(_STEPS)
 def test_apply_matches_a_reference_model_of_a_map(steps: list[tuple[str, dict[str, str], bool]]) -> None:
-    """Per key: its value and its owners. An apply takes, shares, or conflicts; it gives up what it leaves out."""
+    """The model tracks each key's value and owners. An apply takes, shares or conflicts, and releases omitted
+    keys.
+    """
     live: Obj | None = None
     values: dict[str, str] = {}
     owners: dict[str, set[str]] = {}
@@ -314,7 +316,7 @@ def test_apply_matches_a_reference_model_of_a_map(steps: list[tuple[str, dict[st
 
 
 def test_reapplying_a_prebound_pv_keeps_the_claim_ref_uid() -> None:
-    """What binds them adds to the reference, which is not one value as others are."""
+    """The binder adds fields to claimRef, which unlike other references is not atomic."""
     volume = SCHEMAS.for_kind("", "v1", "PersistentVolume")
     wanted: Obj = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "v"}}
     wanted["spec"] = {"claimRef": {"namespace": "n", "name": "c"}}

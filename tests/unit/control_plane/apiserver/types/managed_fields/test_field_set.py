@@ -1,4 +1,4 @@
-"""Field sets against plain sets of paths."""
+"""Tests that compare field set operations with plain sets of paths."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Writes that are alike share their sets of fields, and no others."""
+"""Tests that only writes of the same shape share a cached field set."""
 
 import pytest
 

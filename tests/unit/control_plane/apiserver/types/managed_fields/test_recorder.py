@@ -1,4 +1,4 @@
-"""managedFields of plain writes: who owns what after creates, updates and status writes."""
+"""Tests for managedFields after creates, updates and status writes."""
 
 import json
 from typing import Any
@@ -33,7 +33,7 @@ def _owners(obj: Obj) -> dict[str, Any]:
 
 
 def test_fields_are_serialized_in_upstream_order_regardless_of_write_order() -> None:
-    """kube-apiserver writes them so, and its tests compare the text."""
+    """Upstream's tests compare the serialized text."""
     ports: Any = [{"port": port, "protocol": "TCP"} for port in (443, 80, 9)]
     metadata = {"name": "s", "uid": "u", "finalizers": ["x.y/b", "x.y/a"], "labels": {"z": "1", "a": "2"}}
     made: Obj = {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"type": "X", "ports": ports}}
@@ -204,7 +204,7 @@ def test_server_set_metadata_is_unowned() -> None:
 
 
 def _created(group: str, version: str, kind: str, **fields: Any) -> Any:
-    """What its maker owns of a new object; None: nothing."""
+    """Return the fields that the creator of a new object owns, or None if it owns nothing."""
     obj: Obj = {"metadata": {"name": "a", "uid": "u"}, **fields}
     compiled = SCHEMAS.for_kind(group, version, kind)
     compiled.check(obj)

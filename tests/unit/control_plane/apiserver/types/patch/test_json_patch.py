@@ -1,4 +1,4 @@
-"""JSON patch, and the front that parses all patches."""
+"""Tests for JSON patch and for `parse_patch`, which parses every patch type."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Protobuf bodies: decoded to the JSON that Go would write, and never a crash."""
+"""Tests that protobuf bodies decode to the JSON that Go would write and never crash the decoder."""
 
 import struct
 

@@ -1,4 +1,4 @@
-"""Objects in protobuf: byte for byte what upstream answers, and what the decoder takes back."""
+"""Tests that protobuf encoding matches upstream byte for byte and round-trips through the decoder."""
 
 import base64
 import json
@@ -26,7 +26,7 @@ from argosy.control_plane.apiserver.types.protobuf.encoder import MAX_PLANS
 from argosy.kinds import ALL
 
 ANSWERS = os.path.join(os.path.dirname(__file__), "protobuf_answers.jsonl")
-"""One object a line, as kube-apiserver 1.36.2 answers it in JSON and in protobuf."""
+"""One object per line, as kube-apiserver 1.36.2 returns it in JSON and in protobuf."""
 KINDS = sorted({(served.api_version, served.kind.kind) for served in Resources(ALL).all()})
 
 
@@ -72,7 +72,7 @@ def test_unregistered_kind_or_mistyped_object_cannot_be_encoded() -> None:
 
 
 def test_encoding_is_unchanged_when_the_plan_cache_overflows() -> None:
-    """Plans are kept for so many shapes only; unknown fields make shapes, and are left out."""
+    """The cache holds a limited number of shapes. Unknown fields create new shapes but are not encoded."""
     plain = encode({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}})
     for number in range(MAX_PLANS + 10):
         shape = {"apiVersion": "v1", "kind": "Secret", f"x{number}": 1, "metadata": {"name": "a"}}
@@ -85,18 +85,18 @@ _FREE = st.recursive(
     lambda inner: st.lists(inner | st.none(), max_size=2) | st.dictionaries(_TEXT, inner | st.none(), max_size=2),
     max_leaves=4,
 )
-"""Embedded JSON. A null by itself says nothing."""
+"""A strategy for embedded JSON, excluding a top-level null, which means unset."""
 
 
 def _later(
     make: Callable[[Message, int], st.SearchStrategy[Any]], field: ProtoField, depth: int
 ) -> st.SearchStrategy[Any]:
-    """Made when drawn: schemas hold schemas in a dozen fields."""
+    """Defer building a strategy until it is drawn, because schemas nest recursively in many fields."""
     return st.deferred(lambda: make(messages.message(field.message), depth))
 
 
 def _choices(message: Message, depth: int) -> st.SearchStrategy[Any]:
-    """What a message may be that is one of its fields in JSON."""
+    """Return a strategy for a union message, whose JSON form is just one of its fields."""
     options: list[st.SearchStrategy[Any]] = []
     for field in message.fields.values():
         if field.form is Form.MESSAGE:
@@ -122,7 +122,7 @@ _PLAIN: dict[Form, st.SearchStrategy[Any]] = {
 
 
 def _value(field: ProtoField, depth: int) -> st.SearchStrategy[Any] | None:
-    """What a field may hold; no zero, which Go cannot tell from absence, where it holds a scalar by value."""
+    """Return a strategy for a field's value. Non-pointer scalars exclude zero, which Go treats as absent."""
     match field.form:
         case Form.MESSAGE if depth == 0:
             return None
@@ -140,7 +140,7 @@ def _value(field: ProtoField, depth: int) -> st.SearchStrategy[Any] | None:
 
 
 def _values(message: Message, depth: int) -> st.SearchStrategy[dict[str, Any]]:
-    """Objects of a message, as Go would write them."""
+    """Return a strategy for the JSON objects that Go would write for a message."""
     parts: dict[str, st.SearchStrategy[Any]] = {}
     for field in json_fields(message):
         inner = _value(field, depth)
@@ -156,7 +156,7 @@ def _values(message: Message, depth: int) -> st.SearchStrategy[dict[str, Any]]:
 
 
 def _as_held(value: Any, message: Message) -> Any:
-    """With the quantities and the like that Go holds by value, which are there though nobody set them."""
+    """Add the zero values that Go always writes for non-pointer Quantity and IntOrString fields."""
     if message.choice or not isinstance(value, dict):
         return value
     result = dict(value)

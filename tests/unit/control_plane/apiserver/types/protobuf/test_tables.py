@@ -27,7 +27,7 @@ FILES = {
     **{
         name: f"k8s.io/api/{name.replace('_', '/')}{'' if '_v' in name else '/v1'}/generated.proto"
         for name in messages.PACKAGES.values()
-        # kubectl knows nothing of those two.
+        # kubectl embeds no descriptors for apiextensions or apiregistration.
         if name not in ("meta", "apiextensions", "apiregistration")
     },
 }
@@ -180,11 +180,11 @@ def test_table_modules_match_the_package_list() -> None:
 
 
 WITHOUT_PROTOBUF: frozenset[tuple[str, str]] = frozenset()
-"""(apiVersion, kind) of what is served, and has no protobuf form upstream. All that is served today has one."""
+"""The (apiVersion, kind) pairs that are served but have no protobuf form upstream. There are none today."""
 
 
 def test_every_served_or_accepted_kind_has_a_protobuf_message() -> None:
-    """Go clients send every built-in kind so, and the bodies of subresources."""
+    """Go clients send every built-in kind and subresource body as protobuf."""
     asked: set[tuple[str, str]] = {("policy/v1beta1", "Eviction")}
     for served in Resources(ALL).all():
         asked.add((served.api_version, served.kind.kind))

@@ -1,4 +1,4 @@
-"""Compiled checks: what Kubernetes' decoder prunes, normalises, reports and refuses."""
+"""Tests that compiled schema checks prune, normalize, warn and reject as Kubernetes' decoder does."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -151,7 +151,7 @@ def test_quantities_times_and_ports_are_normalised() -> None:
 
 
 def _micro_times(schema: Type, seen: set[int], *path: str) -> Iterator[tuple[str, ...]]:
-    """The paths of all fields of that type, each below the first struct that has it."""
+    """Yield the path of every MicroTime field, visiting each struct type once."""
     if schema.scalar is Scalar.MICRO_TIME:
         yield path
     if id(schema) not in seen:

@@ -1,4 +1,4 @@
-"""Times that Go's decoder takes, what it writes back, and its words for the others."""
+"""Tests that timestamps are parsed, formatted and rejected as in Go."""
 
 import pytest
 

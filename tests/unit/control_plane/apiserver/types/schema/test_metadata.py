@@ -1,4 +1,4 @@
-"""Metadata on writes: owners, finalizers, generations."""
+"""Tests for owner references, finalizers and generations on writes."""
 
 from __future__ import annotations
 

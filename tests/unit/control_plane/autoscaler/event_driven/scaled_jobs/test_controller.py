@@ -1,4 +1,4 @@
-"""ScaledJobs over an API in memory."""
+"""Tests for the ScaledJob controller, against an in-memory API."""
 
 from typing import Any
 

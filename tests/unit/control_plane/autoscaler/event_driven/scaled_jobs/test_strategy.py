@@ -1,4 +1,4 @@
-"""How many Jobs each strategy makes."""
+"""Tests for how many Jobs each scaling strategy creates."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The event-driven scaler over an API in memory: from zero and back, and what it says."""
+"""Tests for the ScaledObject controller against an in-memory API: scaling to and from zero, and status."""
 
 from typing import Any
 
@@ -48,7 +48,7 @@ async def started(world: World) -> SetQueues:
 
 
 async def at_work(world: World, jobs: int) -> SetQueues:
-    """After the first poll, which found so many jobs."""
+    """Start the controller with a ScaledObject, and wait for its first poll to find `jobs` queued jobs."""
     queues = await started(world)
     queues.jobs = jobs
     world.api.put("scaledobjects", scaled())

@@ -1,4 +1,4 @@
-"""Formulas give what expr-lang gives, and nothing else can be done with them."""
+"""Tests that scaling formulas evaluate as in expr-lang and can do nothing else."""
 
 import math
 

@@ -1,4 +1,4 @@
-"""KEDA's ScaledObjects, written as its documentation writes them, over an API in memory."""
+"""Tests for KEDA ScaledObjects as KEDA's documentation writes them, against an in-memory API."""
 
 import base64
 import json
@@ -411,7 +411,7 @@ async def test_hanging_triggers_do_not_block_other_scaledobjects(world: World) -
 
 @scene(run)
 async def test_unreachable_prometheus_gives_a_stable_error_message(world: World) -> None:
-    """Other words at each look were an event and a status more each time."""
+    """A message that differed on each poll would cause a new Event and status write every time."""
     await started(world)
     world.api.put("scaledobjects", scaled(triggers=[PROMETHEUS], pollingInterval=5))
     await world.settle(100)

@@ -1,4 +1,4 @@
-"""ScaledObjects with a formula, over an API in memory."""
+"""Tests for ScaledObjects with a scaling formula, against an in-memory API."""
 
 from typing import Any
 

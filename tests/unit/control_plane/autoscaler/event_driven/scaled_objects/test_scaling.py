@@ -1,4 +1,4 @@
-"""How many replicas demands come to, always within the limits."""
+"""Tests for turning trigger demands into a replica count within the limits."""
 
 import pytest
 from hypothesis import given
@@ -20,9 +20,9 @@ LIMITS = Limits(0, 10, 300.0)
         (3, [IDLE], 100, 3),  # cooling down
         (3, [IDLE], 301, 0),
         (0, [IDLE], 0, 0),
-        (3, [None], 1000, 3),  # cannot be asked: hold
-        (3, [None, Demand(5, True)], 0, 5),  # up by what is known
-        (3, [None, Demand(1, True)], 0, 3),  # not down
+        (3, [None], 1000, 3),  # trigger unavailable: hold
+        (3, [None, Demand(5, True)], 0, 5),  # scale up on the working trigger
+        (3, [None, Demand(1, True)], 0, 3),  # but never down
     ],
 )
 def test_demands_determine_the_replica_count(

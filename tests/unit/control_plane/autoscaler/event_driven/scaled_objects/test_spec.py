@@ -1,4 +1,4 @@
-"""What KEDA's ScaledObject asks for where it says nothing."""
+"""Tests for the defaults of a KEDA ScaledObject."""
 
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import of_keda
 from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import scaled

@@ -1,4 +1,4 @@
-"""Asking one trigger, and real servers on loopback for it."""
+"""Helpers that query one trigger and run real servers for it on loopback."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from argosy.wire.http import HttpClient, StreamHttp
 from argosy.wire.http2.network import Http2Network
 
 NAME = "server.default.svc"
-"""What certificates are made for."""
+"""The host name in the server certificates."""
 AUTHORITY = pki.Authority.create("authority", real_host())
 CA = AUTHORITY.certificate.decode()
 STRANGER = pki.Authority.create("stranger", real_host()).certificate.decode()
@@ -35,7 +35,7 @@ USER = "nobody" if os.geteuid() == 0 else None
 
 
 class Loopback:
-    """Every Service has its endpoint on this machine."""
+    """A Service lookup that resolves to loopback addresses."""
 
     def resolve(self, host: str, port: int) -> tuple[str, int]:
         if host.startswith("gone."):
@@ -62,7 +62,7 @@ async def read(
 
 @contextlib.contextmanager
 def server_folder() -> Iterator[Path]:
-    """USER's, with ca.crt, server.crt and server.key."""
+    """Yield a temporary directory owned by `USER` that holds ca.crt, server.crt and server.key."""
     with tempfile.TemporaryDirectory(prefix="argosy-test-") as name:
         folder = Path(name)
         AUTHORITY.issue("server", hosts=[NAME], server=True).write(str(folder / "server"))
@@ -88,7 +88,7 @@ def prepare(folder: Path, *line: str, given: str = "") -> None:
 def serving(
     folder: Path, line: Sequence[str], ready: str, environment: Mapping[str, str] | None = None, log: str = "server"
 ) -> Iterator[None]:
-    """From when its output has `ready`."""
+    """Run a server process, and yield once its output contains `ready`."""
     said = folder / f"{log}.log"
     with said.open("w") as output:
         process = subprocess.Popen(

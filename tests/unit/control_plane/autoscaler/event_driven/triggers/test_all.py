@@ -1,4 +1,4 @@
-"""What triggers demand, and which cannot be."""
+"""Tests for the demand that triggers report, and for rejecting invalid triggers."""
 
 from datetime import UTC, datetime
 from typing import Any

@@ -1,4 +1,4 @@
-"""Parameters from a file of the autoscaler's machine."""
+"""Tests for reading trigger credentials from a file on the autoscaler's host."""
 
 from pathlib import Path
 

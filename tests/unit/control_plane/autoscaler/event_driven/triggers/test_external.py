@@ -1,4 +1,4 @@
-"""The triggers external and external-push: with gRPC's own server, and over an API in memory."""
+"""Tests for the external and external-push triggers, against a real gRPC server and an in-memory API."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -26,7 +26,7 @@ SERVICE = "externalscaler.ExternalScaler"
 
 
 def answer(method: str, request: bytes) -> bytes:
-    """Never active; the metadata say how much work there is."""
+    """Respond as an external scaler that is never active and takes its metric value from the trigger's metadata."""
     if method == "GetMetricSpec":
         return pb.GetMetricSpecResponse(
             metric_specs=[pb.MetricSpec(metric_name="m", target_size=2)]

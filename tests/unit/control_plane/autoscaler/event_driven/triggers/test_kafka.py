@@ -1,5 +1,6 @@
-"""The trigger kafka: with the three brokers of librdkafka's mock cluster, and a broker of our own for what that
-lacks: TLS, SASL, and the topics of a group."""
+"""Tests for the kafka trigger against librdkafka's mock cluster, plus a fake broker for TLS, SASL and group
+topics.
+"""
 
 import asyncio
 from collections.abc import Iterator, Sequence
@@ -56,7 +57,7 @@ async def test_kafka_trigger_reads_consumer_group_lag(*, brokers: str, metadata:
 
 
 async def broker(answers: Sequence[Any], heard: list[bytes]) -> asyncio.Server:
-    """Has one answer for each kind of request, and speaks the version of that."""
+    """Start a fake broker with one canned response per request type, advertising only that response's version."""
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         versions = admin.ApiVersionResponse_v0(0, [(each.API_KEY, *[each.API_VERSION] * 2) for each in answers])

@@ -1,4 +1,4 @@
-"""What offsets come to."""
+"""Tests for computing consumer lag from Kafka offsets."""
 
 import pytest
 

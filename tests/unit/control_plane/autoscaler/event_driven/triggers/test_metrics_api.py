@@ -1,4 +1,4 @@
-"""The trigger metrics-api: who it says it is, and whom it asks."""
+"""Tests for the metrics-api trigger's authentication and choice of endpoints."""
 
 import asyncio
 

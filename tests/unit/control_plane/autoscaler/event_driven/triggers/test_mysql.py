@@ -1,4 +1,4 @@
-"""The trigger mysql, with Debian's MariaDB."""
+"""Tests for the mysql trigger, against Debian's MariaDB."""
 
 from collections.abc import Iterator
 

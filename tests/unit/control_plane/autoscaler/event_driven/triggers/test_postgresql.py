@@ -1,4 +1,4 @@
-"""The trigger postgresql, with Debian's server."""
+"""Tests for the postgresql trigger, against Debian's PostgreSQL."""
 
 import glob
 import importlib.util

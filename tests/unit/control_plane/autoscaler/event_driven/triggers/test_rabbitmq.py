@@ -1,4 +1,4 @@
-"""The trigger rabbitmq: with answers of the management API in memory, and with Debian's server."""
+"""Tests for the rabbitmq trigger, against a fake management API and Debian's RabbitMQ."""
 
 import asyncio
 import json
@@ -90,7 +90,7 @@ def test_invalid_rabbitmq_settings_are_rejected(metadata: dict[str, str], auth: 
 
 @pytest.fixture(scope="module")
 def ports() -> Iterator[list[int]]:
-    """Of AMQP, AMQP with TLS, and the management API."""
+    """Run RabbitMQ and yield its ports for AMQP, AMQP over TLS, and the management API."""
     *ports, mapper, distribution = free_ports(5)
     with server_folder() as folder:
         (folder / "plugins").write_text("[rabbitmq_management,rabbitmq_auth_mechanism_ssl].")
@@ -116,7 +116,7 @@ def ports() -> Iterator[list[int]]:
             "ERL_EPMD_PORT": str(mapper),
         }
         environment |= {f"RABBITMQ_{key}": str(value) for key, value in variables.items()}
-        # Erlang would start one that stays.
+        # Run epmd here, because Erlang would start one that outlives the test.
         with (
             serving(
                 folder, ["epmd", "-d", "-address", "127.0.0.1", "-port", str(mapper)], "epmd running", log="epmd"
@@ -154,7 +154,7 @@ async def test_queue_length_is_read_from_a_real_rabbitmq(*, ports: list[int]) ->
             await read("rabbitmq", metadata, auth)
     managed, both = {"host": f"http://{http}", **login}, {**jobs, "queueName": "^jobs", "useRegex": "true"}
     async with asyncio.timeout(60):
-        # Its figures follow the queues.
+        # The management API's statistics lag behind the queues.
         while [(await read("rabbitmq", each, managed)).value for each in (jobs, both)] != [7, 9]:
             await asyncio.sleep(0.2)
     with pytest.raises(TriggerFailure, match="raise pageSize"):

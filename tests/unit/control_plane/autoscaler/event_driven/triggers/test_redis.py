@@ -1,4 +1,4 @@
-"""How long a queue is, asked of a small Redis on loopback, with and without TLS."""
+"""Tests for reading queue lengths from a fake Redis on loopback, with and without TLS."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ TLS_HANDSHAKE = b"\x16"
 
 
 async def redis(tls: ssl.SSLContext | None = None, length: bytes = b":7") -> asyncio.Server:
-    """Knows a few keys, and the commands that are asked of it."""
+    """Start a fake Redis with a few keys and only the commands that the trigger uses."""
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         allowed = False

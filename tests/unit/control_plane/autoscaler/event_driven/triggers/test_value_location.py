@@ -1,4 +1,4 @@
-"""The number that a location names, in each format."""
+"""Tests for extracting a number by valueLocation from each response format."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What keeps a node: pods that nobody makes anew, budgets, annotations."""
+"""Tests for what blocks a node's removal: pods without a controller, PDBs and annotations."""
 
 import pytest
 

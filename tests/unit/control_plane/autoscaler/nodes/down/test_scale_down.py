@@ -1,4 +1,4 @@
-"""Which nodes are not needed."""
+"""Tests for finding unneeded nodes."""
 
 import pytest
 

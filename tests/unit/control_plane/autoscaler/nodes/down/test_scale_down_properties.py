@@ -1,4 +1,4 @@
-"""Whatever the cluster: no group goes below its minimum, and no node goes whose pods would not fit elsewhere."""
+"""Property tests: scale-down respects group minimums and removes only nodes whose pods fit elsewhere."""
 
 from functools import partial
 from operator import eq
@@ -29,7 +29,7 @@ CPUS = st.integers(1, 40).map(lambda tenths: f"{tenths}00m")
     st.integers(0, 3),
 )
 def test_pods_of_removed_nodes_fit_on_the_remaining_nodes(use: list[list[str]], least: int, going: int) -> None:
-    """Nodes of 4 CPUs; every subset that goes at once must leave places for all that ran there."""
+    """Each node has 4 CPUs. Any set of nodes removed together must leave room for all their pods."""
     nodes = [node(f"n-{number}", cpu="4") for number in range(len(use))]
     pods_on: dict[str, list[JsonObject]] = {}
     for number, cpus in enumerate(use):
@@ -66,7 +66,7 @@ def test_pods_of_removed_nodes_fit_on_the_remaining_nodes(use: list[list[str]], 
 
 
 def have_places(pods: list[PodInfo], simulation: Simulation, nodes: list[str]) -> bool:
-    """Whether some way to place all of them exists; which one is taken is the scheduler's matter."""
+    """Return whether any placement of all the pods on these nodes exists."""
     if not pods:
         return True
     for name in nodes:

@@ -1,4 +1,4 @@
-"""What flags and annotations change about a node's way out."""
+"""Tests for how flags and annotations affect node removal."""
 
 from typing import Any
 

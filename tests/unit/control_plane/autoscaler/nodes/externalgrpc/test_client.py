@@ -1,5 +1,6 @@
-"""The node autoscaler with a provider behind upstream's wire. Bytes are written by field number,
-so that a wrong number in the .proto shows."""
+"""Tests for the node autoscaler with an externalgrpc provider. Messages are built by field number, to expose a wrong
+number in the .proto file.
+"""
 
 import struct
 

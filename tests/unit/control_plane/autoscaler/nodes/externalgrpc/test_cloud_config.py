@@ -1,4 +1,4 @@
-"""The file of `--cloud-config`, and the mTLS that it names, on a real socket."""
+"""Tests for the `--cloud-config` file and its mTLS settings, on a real socket."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""What a cluster autoscaler is told of a provider, and what it may do to it."""
+"""Tests for the externalgrpc service that exposes a provider to a cluster autoscaler."""
 
 import asyncio
 from dataclasses import replace

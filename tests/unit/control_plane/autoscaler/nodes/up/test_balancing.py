@@ -1,4 +1,4 @@
-"""Groups that are alike grow together."""
+"""Tests for balancing scale-ups across similar node groups."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Which group grows when several could."""
+"""Tests for expanders, which choose the node group to scale up."""
 
 from typing import Any
 
@@ -17,7 +17,7 @@ GROUPS = (
     group("middle", cpu="2", memory="1Gi"),
     group("large", cpu="16", memory="64Gi"),
 )
-"""For four pods of one core: two of them without waste, all on two nodes, or all on one."""
+"""Given four one-core pods, these fit two without waste, all on two nodes, and all on one node."""
 
 
 async def first_call(cluster: NodesWorld, pods: int = 4) -> str:

@@ -1,4 +1,4 @@
-"""Which pods bring a node, and of which group."""
+"""Tests for which pods trigger a scale-up, and of which node group."""
 
 from typing import Any
 

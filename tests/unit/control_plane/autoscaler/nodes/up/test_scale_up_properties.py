@@ -1,4 +1,4 @@
-"""Whatever the cluster: no group grows above its maximum, and what is counted as helped fits."""
+"""Property tests: scale-up respects group maximums, and the pods it counts as helped really fit."""
 
 import functools
 
@@ -36,7 +36,7 @@ def test_no_group_grows_above_its_maximum(cpus: list[str], sizes: list[tuple[int
 
 
 def fit(wanted: list[int], rooms: list[int]) -> bool:
-    """Whether there is any way to put these into those."""
+    """Return whether items of the `wanted` sizes can be packed into bins of the `rooms` sizes."""
 
     @functools.cache
     def rest(index: int, left: tuple[int, ...]) -> bool:

@@ -1,4 +1,4 @@
-"""What becomes of a request that a rule has got, by a real nginx."""
+"""Tests for how a real nginx handles a request once a route rule has matched."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.unit.control_plane.ingress.gateway.front import Front
 from tests.unit.control_plane.ingress.gateway.world import backend, filtered, listener, pairs, path, rule
 
 ODD = "$host ${x} \\n \"; } # 'ä"
-"""What nginx would read as its own."""
+"""Text with characters that are special in nginx configuration."""
 
 
 def serve(front: Front, *rules: JsonObject) -> None:

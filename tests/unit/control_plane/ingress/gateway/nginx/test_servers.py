@@ -1,4 +1,4 @@
-"""Which rule gets a request, by a real nginx."""
+"""Tests for which route rule matches a request, using a real nginx."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Requests for aggregated APIs over REST: passed on as they are, and servers that lie hurt nobody else."""
+"""Tests that REST requests to aggregated APIs are proxied unchanged and that a faulty backend affects no others."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ async def test_every_verb_is_proxied_to_the_aggregated_server(api, http, shelf) 
 
 @scene("aggregated")
 async def test_request_path_must_match_the_resource_scope(api, http, shelf) -> None:
-    """Who may read all of one namespace may not read what is of the whole cluster by its path."""
+    """Read access to one namespace must not expose cluster-scoped objects through a namespaced path."""
     for method, path, status in (
         ("GET", "shelves", 200),
         ("GET", "shelves/a", 200),
@@ -97,7 +97,7 @@ async def test_both_api_server_and_aggregated_server_authorize_requests(api, htt
     await bindings.create({**kind, "kind": "ClusterRoleBinding", "roleRef": reference, "subjects": [subject]})
     response, _ = await bob.call("GET", f"{PATH}/namespaces/default/flavours")
     assert (response.status, shelf.calls[-1].user.name) == (200, "bob")
-    # The other server takes %2F for a slash, and so for the beginning of a subresource.
+    # The extension server decodes %2F as a slash, which starts a subresource.
     response, status = await bob.call("GET", f"{PATH}/namespaces/default/flavours/sweet%2Fstatus")
     assert (response.status, 'cannot get resource "flavours/status"' in status["message"]) == (403, True)
     response, status = await bob.call("DELETE", f"{PATH}/namespaces/default/flavours")
@@ -125,7 +125,7 @@ def test_proxied_requests_are_audited_without_bodies(aggregated, tmp_path):
     for event in events:
         assert (event["objectRef"]["apiGroup"], event["objectRef"]["apiVersion"]) == (GROUP, VERSION)
         assert event["annotations"]["authorization.k8s.io/decision"] == "allow"
-        # What is in them is for the other server's own log.
+        # Logging the bodies is left to the extension server.
         assert not event.keys() & {"requestObject", "responseObject"}
 
 

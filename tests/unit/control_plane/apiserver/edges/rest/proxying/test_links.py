@@ -1,4 +1,4 @@
-"""Links of pages that came through a proxy subresource."""
+"""Tests for rewriting links in HTML served through a proxy subresource."""
 
 from __future__ import annotations
 

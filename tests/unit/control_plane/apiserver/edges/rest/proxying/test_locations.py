@@ -1,4 +1,4 @@
-"""Where a proxy subresource leads, and where never."""
+"""Tests for resolving a proxy subresource's target and rejecting forbidden targets."""
 
 from __future__ import annotations
 

@@ -20,7 +20,7 @@ SERVICE = "/api/v1/namespaces/default/services"
 
 
 async def answer(http):
-    """What a pod serves: an echo, and whatever else a test asks for by path."""
+    """Handle a request as the pod would: echo it, or behave as the last path segment selects."""
     what = http.path.rpartition("/")[2]
     if what == "socket":
         socket = web.WebSocketResponse()
@@ -64,7 +64,7 @@ def pki_name(peer):
 
 @contextlib.asynccontextmanager
 async def backend(tls=None):
-    """The port of a server on loopback."""
+    """Run the backend server on loopback and yield its port."""
     runner = web.ServerRunner(web.Server(answer))
     await runner.setup()
     site = web.TCPSite(runner, "127.0.0.1", 0, ssl_context=tls)
@@ -86,7 +86,7 @@ async def run_pod(api, port, name="web", ip="192.0.2.1"):
 
 
 async def serve(api, ports, *, name="web", pod="web", ip="192.0.2.1"):
-    """A Service with those ports, at a pod; `pod` empty: at an address that is nobody's."""
+    """Create a Service and an EndpointSlice for `pod`. If `pod` is empty, the endpoint has no targetRef."""
     services = api.client().resource("", "v1", "services")
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
     metadata = {"name": name, "namespace": "default"}
@@ -205,7 +205,7 @@ async def test_bodies_stream_both_ways_and_upgrades_pass(api, http, port, *, cap
         assert await response.content.readany() == b"FIRST"
         heard.set()
         assert await response.content.read() == b"SECOND"
-    # Who does not want a body says so before it has come.
+    # A backend can reject a body before it has fully arrived.
     for _ in range(3):
         async with http.open("POST", f"{SERVICE}/web/proxy/refusing", data=slowly()) as response:
             assert (response.status, await response.text()) == (413, "too much")
@@ -278,14 +278,14 @@ async def test_each_http_method_requires_its_rbac_verb(api, http, port) -> None:
         assert (method, response.status) == (method, code)
     response, status = await bob.call("DELETE", f"{SERVICE}/web/proxy/")
     assert response.status == 403 and 'cannot delete resource "services/proxy"' in status["message"]
-    # Reading is not enough to run commands, by whichever method they are asked for.
+    # Read access is not enough for exec, whatever the HTTP method.
     response, status = await bob.call("GET", f"{POD}/web/exec?command=ls&stdout=true")
     assert response.status == 403 and 'cannot create resource "pods/exec"' in status["message"]
 
 
 @pytest.fixture
 def with_nodes(with_rest, tmp_path):
-    """`with_rest` by a server that shows nodes a certificate, which the test puts there."""
+    """Return `with_rest` for a server with a kubelet client certificate, whose files the test writes."""
     files = {"kubelet_certificate": str(tmp_path / "kubelet.crt"), "kubelet_key": str(tmp_path / "kubelet.key")}
     return functools.partial(with_rest, http=LoopbackHttp(), **files)
 

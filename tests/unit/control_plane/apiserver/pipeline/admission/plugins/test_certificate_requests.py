@@ -1,4 +1,4 @@
-"""Certificate requests carry who made them; who may approve and sign them."""
+"""Tests that CSRs record their requester, and for who may approve and sign them."""
 
 from __future__ import annotations
 

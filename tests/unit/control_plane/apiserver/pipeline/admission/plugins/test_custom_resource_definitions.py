@@ -1,4 +1,4 @@
-"""What is said of a definition's schema, and how its numbers are kept."""
+"""Tests for the feedback on a CRD's schema and for how its numbers are stored."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Default tolerations stay, whoever replaces a pod's own."""
+"""Tests that default tolerations remain when a pod's tolerations are replaced."""
 
 from __future__ import annotations
 

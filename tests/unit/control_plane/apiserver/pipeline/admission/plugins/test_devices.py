@@ -1,4 +1,4 @@
-"""Device classes, claims and templates: their expressions, and access to devices that others use."""
+"""Tests for admission of DeviceClasses, ResourceClaims and their templates: CEL expressions and admin access."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def selecting(text: str) -> dict[str, Any]:
 
 
 async def causes(awaitable: Any) -> dict[str, str]:
-    """By their fields."""
+    """Expect a 422 error and return its cause messages by field."""
     with pytest.raises(ApiError) as caught:
         await awaitable
     assert caught.value.code == 422

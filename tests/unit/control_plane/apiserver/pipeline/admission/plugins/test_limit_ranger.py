@@ -1,4 +1,4 @@
-"""LimitRanges: defaults and bounds of containers, pods and claims."""
+"""Tests for LimitRange defaults and bounds on containers, pods and PVCs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a node may do to pods, mirrors of its static ones included."""
+"""Tests for what a node may do to pods, including mirror pods."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ MIRROR = "kubernetes.io/config.mirror"
 
 
 def mirror(node, **spec):
-    """A mirror pod as the kubelet makes it."""
+    """Build a mirror pod as the kubelet does."""
     made = pod("static", node=node["metadata"]["name"])
     made["metadata"]["annotations"] = {MIRROR: "hash"}
     owner = {"apiVersion": "v1", "kind": "Node", "name": node["metadata"]["name"], "uid": node["metadata"]["uid"]}

@@ -1,4 +1,4 @@
-"""What a node may write: itself and its pods, and nothing that would draw other pods or their secrets to it."""
+"""Tests that a node may write only itself and its pods, and cannot attract other pods or their Secrets."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ async def test_node_cannot_remove_its_restricted_labels_or_taints(api) -> None:
 
 @scene("with_api")
 async def test_node_may_write_only_its_own_objects_and_pvc_status(api) -> None:
-    """Leases, drivers and devices, and claims only their status, whatever roles a node is given."""
+    """This covers Leases, CSINodes, ResourceSlices and PVCs, whatever RBAC grants the node."""
     await grant(api, {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]})
     client, _ = await registered(api)
     leases = client.resource("coordination.k8s.io", "v1", "leases")

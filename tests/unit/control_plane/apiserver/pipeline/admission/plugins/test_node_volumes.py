@@ -1,4 +1,4 @@
-"""What nodes may do to volumes: make those that their own claims ask for, and nothing else."""
+"""Tests that a node may only create the PersistentVolumes that its own PVCs need."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who may name owners, where the server was told to ask."""
+"""Tests for the OwnerReferencesPermissionEnforcement admission plugin."""
 
 from __future__ import annotations
 

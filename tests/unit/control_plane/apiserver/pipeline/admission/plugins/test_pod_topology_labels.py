@@ -1,4 +1,4 @@
-"""Pods bear the zone and region of their node."""
+"""Tests that pods get the zone and region labels of their node."""
 
 from __future__ import annotations
 

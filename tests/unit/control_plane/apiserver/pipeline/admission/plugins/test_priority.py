@@ -1,4 +1,4 @@
-"""Priority classes become numbers."""
+"""Tests for resolving a pod's PriorityClass to a priority value."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Nobody gives away what they do not have: roles, bindings, names in certificates."""
+"""Tests for privilege escalation prevention in roles, bindings and certificate names."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""ResourceQuota on a whole API server: what is charged, what is too much, and two at once."""
+"""Tests for ResourceQuota admission: charging, exceeding a quota, and concurrent requests."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def quotas_of(api):
 
 
 async def quota(api, name="q", used=None, scope=None, **hard):
-    """A quota that was counted already; `scope` is an expression of its selector."""
+    """Create a ResourceQuota whose status is already filled in. `scope` is a scope selector expression."""
     named = {key.replace("__", "/").replace("_", "."): value for key, value in hard.items()}
     metadata = {"name": name, "namespace": "default"}
     spec = {"hard": named, **({"scopeSelector": {"matchExpressions": [scope]}} if scope else {})}

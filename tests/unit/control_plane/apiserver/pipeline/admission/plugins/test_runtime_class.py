@@ -1,4 +1,4 @@
-"""Runtime classes bring overhead and scheduling."""
+"""Tests that a RuntimeClass adds its overhead and scheduling constraints to pods."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pods run as a service account, and get its token."""
+"""Tests that pods get a service account and its token."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Accounts annotated with enforce-mountable-secrets: their pods have the secrets that they name, and no others."""
+"""Tests that enforce-mountable-secrets limits pods to the Secrets that their service account lists."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""MutatingAdmissionPolicies: what their expressions make of objects, and what is refused."""
+"""Tests for MutatingAdmissionPolicies: how they change objects, and which policies are rejected."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""ValidatingAdmissionPolicies and their bindings as objects: what is refused when written, status, every verb."""
+"""Tests for validation, status and verbs of ValidatingAdmissionPolicies and their bindings."""
 
 from __future__ import annotations
 
@@ -113,7 +113,7 @@ def undeclared(name):
 
 @scene("with_api")
 async def test_expression_and_field_errors_are_reported_together(api) -> None:
-    """Of a new policy and of a changed one."""
+    """This holds for both creates and updates."""
     wrong = {
         "failurePolicy": "Maybe",
         "variables": [{"name": "v", "expression": "a"}],

@@ -1,4 +1,4 @@
-"""Expressions of policies against the types that they are about."""
+"""Tests for type-checking policy expressions against the matched resources."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""ValidatingAdmissionPolicies in force: which requests they are about, what they see, and what follows."""
+"""Tests for enforcing ValidatingAdmissionPolicies: request matching, CEL variables and actions."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.unit.control_plane.apiserver.policy_cases import GROUP, RULE, binding
 
 
 async def said(api, obj=None):
-    """What the refusal of an object says after the names of policy and binding."""
+    """Expect a create to be denied, and return the message after the policy and binding names."""
     error = await refused(api.configmaps.create(obj or config_map(a="1")))
     before, found, after = error.message.partition(" denied request: ")
     assert found, before
@@ -36,7 +36,7 @@ async def test_denial_names_the_policy_and_its_message(api) -> None:
 
 @scene("with_api")
 async def test_admission_and_validation_errors_precede_the_resource_version_error(api) -> None:
-    """kube-apiserver leaves that refusal to its store, the last to be asked."""
+    """kube-apiserver leaves that error to its storage layer, which runs last."""
     await enforce(api, policy({"expression": "object.data.a != 'bad'", "message": "no"}), binding())
 
     def versioned(**data):

@@ -1,4 +1,4 @@
-"""Configurations of webhooks that change, come by the dozen and go at once: what is asked follows."""
+"""Tests that webhook calls follow configurations as they are changed, added and deleted in bulk."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ KINDS = ["Mutating", "Validating"]
 
 
 def judging(kind):
-    """A server that adds a key for mutating webhooks, and refuses for validating ones."""
+    """Return a webhook handler that adds a data key (mutating) or denies the request (validating)."""
 
     def adding(heard):
         object_ = heard.json["request"]["object"]
@@ -41,7 +41,7 @@ async def write(api, kind, name, *hooks):
 
 
 async def judged(api, kind, name="cm"):
-    """The keys that webhooks added to a new ConfigMap; whether it was refused."""
+    """Create a ConfigMap and return how many keys webhooks added (mutating), or 1 if it was denied (validating)."""
     if kind == "Mutating":
         made = await api.configmaps.create(config_map(name, x="1"))
         await api.configmaps.delete(name, namespace="default")

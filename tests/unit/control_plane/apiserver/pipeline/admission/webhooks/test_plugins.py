@@ -1,4 +1,4 @@
-"""Admission webhooks: who is asked what, what answers do, and what happens when there are none worth the name."""
+"""Tests for admission webhooks: which are called, the effect of their responses, and failure handling."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Objects within custom resources: they say what they are, and their metadata is an object's."""
+"""Tests that resources embedded in custom resources need a valid apiVersion, kind and metadata."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def test_embedded_resources_need_valid_type_and_object_metadata(given, wanted):
         found = [str(error) for error in embedded.validate({"spec": spec}, node)]
         assert len(found) == len(wanted)
         assert all(text.startswith(f"spec.{path}.{start}") for text, start in zip(found, wanted, strict=True)), found
-        assert embedded.validate({"spec": spec}, node, {"spec": {"one": given}}) == []  # as it was
+        assert embedded.validate({"spec": spec}, node, {"spec": {"one": given}}) == []  # unchanged
 
 
 def test_embedded_resource_default_may_not_have_unknown_metadata():

@@ -1,4 +1,4 @@
-"""What a schema makes of an object: unknown fields go, defaults come in."""
+"""Tests for pruning unknown fields and applying defaults with a structural schema."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""x-kubernetes-preserve-unknown-fields, wherever a schema may have it: what it covers is kept, by every verb."""
+"""Tests that x-kubernetes-preserve-unknown-fields works for every verb, anywhere in a schema."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ TEXT = {"type": "string"}
 NAMED = {"known": TEXT, "inner": {"type": "object", "properties": {"known": TEXT}}}
 OBJECT = {"type": "object"}
 FREE = {"a": {"b": [{"c": 1, "none": None}, [{"d": 2}]]}, "known": "k", "none": None}
-"""What a schema that names nothing has to take."""
+"""A value that a schema without properties must preserve."""
 MIXED = {"known": "k", "inner": {"known": "k", "lost": 1}, "more": {"x": [{"y": 1}]}}
-"""With NAMED: below a field that is named, only what is named is known."""
+"""A value for the NAMED schema: unknown fields below a declared property are pruned."""
 MIXED_KEPT = {"known": "k", "inner": {"known": "k"}, "more": {"x": [{"y": 1}]}}
 EMBEDDED = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p", "labels": {"a": "b"}}}
 
@@ -182,7 +182,9 @@ def _published(root, *, old):
 
 
 def _unreadable(schema, path=""):
-    """Where kubectl's reader of v2 gives up (kube-openapi `pkg/util/proto`), or refuses what is preserved."""
+    """Return the paths where kubectl's OpenAPI v2 reader (kube-openapi `pkg/util/proto`) fails or rejects preserved
+    fields.
+    """
     found = [path] if schema.get("type") == "array" and not schema.get("items") else []
     if schema.get("x-kubernetes-preserve-unknown-fields") and (schema.get("properties") or schema.get("items")):
         found.append(path)

@@ -1,4 +1,4 @@
-"""Values against schemas."""
+"""Tests for validating values against structural schemas."""
 
 from __future__ import annotations
 
