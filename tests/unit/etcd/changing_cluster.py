@@ -1,4 +1,4 @@
-"""A simulated store whose members come and go while clients count, and an operator who makes them do so."""
+"""A simulated etcd cluster with changing membership, its clients, and an operator that makes the changes."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ CLUSTER = "/etcdserverpb.Cluster"
 
 
 class Changing(Cluster):
-    """Begins with `founders`; further members are added by an `Operator`."""
+    """A simulated cluster that starts with `founders`. An `Operator` adds further members."""
 
     def __init__(self, seed: int, founders: tuple[str, ...] = ("m1",), **flags: int) -> None:
         super().__init__(seed, **flags)
         self.founders = founders
         self.known: dict[str, tuple[str, ...]] = {}
-        """What a member that was added has as `--initial-cluster`."""
+        """The `--initial-cluster` names of each added member."""
         self.ports: dict[str, int] = {}
-        """Of members that moved."""
+        """The peer ports of members whose address changed."""
         self.gone: dict[str, None] = {}
         for name in founders:
             self.boot(name)
@@ -50,11 +50,11 @@ class Changing(Cluster):
         self.tasks[name] = loop.create_task(self.members[name].run())
 
     def names(self) -> list[str]:
-        """Whom to ask; somebody also while nobody is there."""
+        """Return the names of the running members, or of the founders if none is running."""
         return [name for name in self.members if name not in self.gone] or list(self.founders)
 
     async def until_agreed(self, count: int) -> None:
-        """All that are there have applied the same, and say that they are so many."""
+        """Wait until `count` members have applied the same log and agree on the membership."""
         while True:
             await asyncio.sleep(0.2)
             members = [self.members[name] for name in self.names()]
@@ -67,7 +67,7 @@ class Changing(Cluster):
 
 
 class Writer(Client):
-    """A client of whoever is there."""
+    """A client that sends each request to a random current member."""
 
     def __init__(self, cluster: Changing, name: str) -> None:
         super().__init__(cluster, name)
@@ -85,10 +85,10 @@ class Writer(Client):
 
 
 class Operator(Writer):
-    """Changes the members, again until it is done."""
+    """A client that changes the membership, retrying until each change succeeds."""
 
     async def members(self, *, linearizable: bool = True) -> dict[str, pb.Member]:
-        """By their address."""
+        """Return the members, keyed by the host of their peer URL."""
         while True:
             name = self.rng.choice(self.changing.names())
             request = pb.MemberListRequest(linearizable=linearizable).SerializeToString()
@@ -99,7 +99,7 @@ class Operator(Writer):
             await asyncio.sleep(0.3)
 
     async def ask(self, method: str, request: bytes) -> str:
-        """The refusal's message, if it was refused."""
+        """Call a Cluster method on a random member, and return the error message or an empty string."""
         name = self.rng.choice(self.changing.names())
         try:
             await self.channel(name).unary(f"{CLUSTER}/{method}", request, timeout_s=20)
@@ -109,8 +109,8 @@ class Operator(Writer):
         return ""
 
     async def add(self, name: str, *, learner: bool = True) -> None:
-        """Add, start, and promote."""
-        # A new voter may be needed for the majority that a linearizable answer takes.
+        """Add a member, start it, and promote it if it is a learner."""
+        # A linearizable read may need the new voter for its quorum, and that voter is not running yet.
         while name not in (members := await self.members(linearizable=learner)):
             request = pb.MemberAddRequest(peerURLs=[f"http://{name}:2380"], isLearner=learner)
             await self.ask("MemberAdd", request.SerializeToString())
@@ -129,7 +129,7 @@ class Operator(Writer):
         await self.ended(name)
 
     async def ended(self, name: str) -> None:
-        """A removed member goes by itself."""
+        """Wait for a removed member to exit by itself."""
         self.changing.gone[name] = None
         while name not in self.changing.tasks or not self.changing.tasks[name].done():
             await asyncio.sleep(0.1)

@@ -1,4 +1,4 @@
-"""One side of a link between members: a guard of Raft whose log, engine and link the test holds."""
+"""A `RaftGuard` with a fake log, engine and peer link that the test controls."""
 
 from __future__ import annotations
 

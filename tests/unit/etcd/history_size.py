@@ -1,4 +1,4 @@
-"""What the store says that its versions take, held against them one by one."""
+"""A helper that checks the history's reported size against the sum of its versions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A leader as pysyncobj has it, for tests of what entries do that come twice: ours do only after a lost link."""
+"""pysyncobj's stock resend behavior, for testing duplicate entries, which Argosy sends only after a lost link."""
 
 from argosy.etcd.consensus.syncobj import Engine, RaftNode
 
@@ -6,7 +6,7 @@ _acknowledge = Engine.acknowledge
 
 
 def acknowledge_and_resend(engine: Engine, follower: RaftNode, index: int) -> None:
-    """In place of `Engine.acknowledge`: all that is on its way behind `index` is sent again."""
+    """Acknowledge like `Engine.acknowledge`, but also resend every in-flight entry after `index`."""
     if (engine.match_index(follower) or 0) < index:
         engine._SyncObj__raftNextIndex[follower] = index + 1
     _acknowledge(engine, follower, index)

@@ -1,4 +1,4 @@
-"""A store without a log that serves HTTP and gRPC on a port of this machine."""
+"""An etcd without a log that serves HTTP and gRPC on a loopback port."""
 
 from __future__ import annotations
 

@@ -25,7 +25,9 @@ NAMES = ("m1", "m2", "m3")
 
 class Cluster:
     def __init__(self, seed: int, *, is_quick: bool = False, **flags: int) -> None:
-        """`is_quick`: network and disks let a leader ask just a majority (argosy.etcd.consensus.fan_out)."""
+        """Create the cluster. With `is_quick`, I/O is fast enough for a leader to contact only a majority (see
+        fan_out).
+        """
         self.rng = SeededRng(seed)
         pace = 0.2 if is_quick else 1.0
         self.network = MemoryNetwork(
@@ -60,7 +62,7 @@ class Cluster:
         self.tasks[name] = loop.create_task(member.run())
 
     def overhear(self) -> list[tuple[str, str, messages.Any]]:
-        """From now on: who says what to which member, but for the questions of their metrics."""
+        """Start recording peer messages as (source, target, message), except pings that only feed metrics."""
         said: list[tuple[str, str, messages.Any]] = []
 
         def note(source: str, target: str, method: str, data: bytes) -> None:
@@ -73,7 +75,7 @@ class Cluster:
         return said
 
     def lie(self) -> None:
-        """From now on no disk does what datasync promises."""
+        """Make every disk ignore datasync from now on."""
         for disk in self.disks.values():
             disk.lies = True
 
@@ -100,7 +102,7 @@ class Cluster:
         return ""
 
     async def until_converged(self) -> None:
-        """All members are up and have applied the same."""
+        """Wait until all members are up and have applied the same log."""
         while True:
             await asyncio.sleep(0.2)
             members = list(self.members.values())
@@ -118,7 +120,7 @@ class Cluster:
 
 
 class Client:
-    """Talks to all members in turn; `steps` holds every acknowledged (key, number)."""
+    """A client that calls random members. `steps` holds every acknowledged (key, number)."""
 
     def __init__(self, cluster: Cluster, name: str) -> None:
         self.cluster = cluster
@@ -136,7 +138,7 @@ class Client:
         return int(answer.kvs[0].value) if answer.kvs else 0
 
     async def step(self, key: bytes) -> None:
-        """Raise the counter by one, if nobody else does first."""
+        """Increment a counter by compare-and-swap, unless another client does so first."""
         number = await self.read(key)
         self.cluster_check(key, number)
         compare = pb.Compare(key=key, target=pb.Compare.VALUE, result=pb.Compare.EQUAL, value=b"%d" % number)

@@ -1,4 +1,4 @@
-"""Files as `etcdctl snapshot save` writes them, for tests."""
+"""Helpers that write snapshot files in the format of `etcdctl snapshot save`."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ def write(disk: Disk, path: str, written: Sequence[Bucket], *, with_digest: bool
 
 
 def save(disk: Disk, path: str, machine: Machine) -> None:
-    """Of a whole store."""
+    """Write a snapshot file of a whole state machine."""
     leases = [(lease.id, lease.ttl_s) for lease in machine.leases.all()]
     state = State(machine.history.compacted, 7, 3, leases, list(machine.alarms), [], machine.users.save())
     write(disk, path, buckets(state, machine.history.capture().versions))
 
 
 def write_tables(disk: Disk, path: str, tables: Mapping[bytes, Mapping[bytes, bytes]]) -> None:
-    """With just these buckets, such as etcd leaves them and Argosy does not."""
+    """Write a snapshot file with exactly these buckets, to imitate files that only upstream etcd produces."""
     written = [Bucket(name, lambda pairs=pairs: sorted(pairs.items())) for name, pairs in sorted(tables.items())]  # type: ignore[misc]
     write(disk, path, written)

@@ -1,4 +1,4 @@
-"""The flags of a member: those that contradict each other, and what clusters are told apart by."""
+"""Tests for conflicting member flags, and for which flags determine the cluster ID."""
 
 from __future__ import annotations
 

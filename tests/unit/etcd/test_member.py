@@ -1,4 +1,4 @@
-"""Members on virtual time: forwarding, snapshots for those who lag, a disk that fails, and what a lone one does."""
+"""Tests for etcd members in virtual time: forwarding, snapshots for lagging members, disk failure and isolation."""
 
 import asyncio
 
@@ -173,7 +173,7 @@ async def test_followers_do_not_tick_with_every_heartbeat(*, monkeypatch: pytest
 
 @scene(virtual_time)
 async def test_leader_exit_triggers_an_election_before_the_usual_timeout() -> None:
-    """Its links are closed at once, which those of one that is only slow are not."""
+    """An exited leader's connections close at once, unlike those of a slow leader."""
     loop = asyncio.get_running_loop()
     cluster, _ = await settled()
     beat_s = next(iter(cluster.members.values())).config.heartbeat_interval_s

@@ -1,4 +1,4 @@
-"""Members open what those of each stored format left, every object with its last change."""
+"""Tests that members open data in every stored format and find the latest version of each object."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ SEALED = b"k8s:enc:aesgcm:v1:first:"
 
 
 async def everything(folder):
-    """All keys of the registry, by a consistent read from members as the cluster's supervisor started them."""
+    """Start members as the supervisor does, and return all registry keys from a consistent read."""
     network = MemoryNetwork(SeededRng(1))
     peers = {name: f"127.0.0.1:{port}" for name, port in zip(NAMES, free_ports(3), strict=True)}
     cluster = {"cluster_token": "argosy-stored", "initial_cluster": tuple(map("=".join, peers.items()))}
@@ -94,7 +94,7 @@ def test_users_are_readable_from_stored_formats(archive, tmp_path):
 
 
 def opened(archive, *names):
-    """A store of changed members, of whom these are there."""
+    """Start the named members from an archive of a reconfigured cluster."""
     cluster = Changing(2, ())
     cluster.founders, cluster.known = FOUNDERS, dict(KNOWN)
     cluster.disks |= unpack(archive)
@@ -115,11 +115,11 @@ async def keys(operator, name, *, serializable=False):
 @pytest.mark.parametrize("name", KNOWN)
 @scene(virtual_time)
 async def test_stored_member_of_a_reconfigured_cluster_has_its_data_and_members(*, archive, name):
-    """But for its last entries, of which only a majority knows that they are committed."""
+    """Its last entries are excluded, because only a quorum can tell that they are committed."""
     cluster, operator = opened(archive, name)
     assert await keys(operator, name, serializable=True) == KEYS
     request = pb.MemberListRequest().SerializeToString()
-    if name != "m4":  # a learner tells nobody
+    if name != "m4":  # learners do not serve MemberList
         answer = await operator.channel(name).unary(f"{CLUSTER}/MemberList", request)
         members = pb.MemberListResponse.FromString(answer).members
         assert [(*member.peerURLs, member.isLearner) for member in members] == [

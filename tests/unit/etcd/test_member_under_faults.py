@@ -1,5 +1,6 @@
-"""Three members on virtual time, with partitions, crashes and power cuts: acknowledged steps survive, reads are
-linearizable, watches have no gaps, replicas converge."""
+"""Tests for three members under partitions, crashes and power cuts, in virtual time.
+Acknowledged writes survive, reads are linearizable, watches have no gaps, and replicas converge.
+"""
 
 import asyncio
 import gc
@@ -59,7 +60,7 @@ async def faults(cluster: Cluster, until: float, kinds: Sequence[int] = range(6)
 @pytest.mark.seeds
 @pytest.mark.parametrize("seed", SEEDS)
 def test_message_fast_path_behaves_like_pysyncobj(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Members say the same at the same moments, whether or not the usual message is cut short."""
+    """Members send the same messages at the same times with and without the fast path."""
 
     async def messages() -> list[tuple[object, ...]]:
         loop, cluster = asyncio.get_running_loop(), Cluster(seed)
@@ -153,7 +154,7 @@ def test_the_same_seed_gives_the_same_run() -> None:
 
 @scene(virtual_time)
 async def test_leader_is_elected_with_the_longest_allowed_heartbeat_interval() -> None:
-    """pysyncobj refuses elections that take longer than its own transport's patience, which is not used here."""
+    """pysyncobj rejects election timeouts above its own transport's timeout, although that transport is unused."""
     cluster = Cluster(1, heartbeat_interval_s=1)
     for name in NAMES:
         cluster.boot(name)
@@ -164,7 +165,7 @@ async def test_leader_is_elected_with_the_longest_allowed_heartbeat_interval() -
 
 
 def caught(lies: bool = False, kinds: Sequence[int] = range(6)) -> bool:
-    """Whether one of some seeds notices a planted bug."""
+    """Return whether any of several seeds detects an injected bug."""
     for seed in range(8):
         try:
             virtual.run(scenario(seed, 30.0, lies, kinds))

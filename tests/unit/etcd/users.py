@@ -1,4 +1,4 @@
-"""Commands that begin with users, as clients' calls make them."""
+"""The commands that create the root user and enable etcd authentication."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 
 def follow(link: str) -> Iterator[str]:
-    """Lines of the file that the link leads to, then of the one that took its place."""
+    """Yield lines from the link's target, continuing with the new file after each rotation."""
     file = open(link)  # noqa: SIM115  # until the next takes its place
     line = ""
     while True:

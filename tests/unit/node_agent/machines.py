@@ -1,4 +1,4 @@
-"""Described machines, and pods that ask them for CPUs, memory and devices."""
+"""Builders for machine topologies and for pods that request CPUs, memory and devices."""
 
 from __future__ import annotations
 
@@ -27,7 +27,9 @@ def machine(numa: int = 2, cores: int = 4, threads: int = 2, *, sockets: int = 0
 
 
 def box(name: str = "main", cpu: object = "100m", memory: str = "100Mi", **more: Any) -> JsonObject:
-    """A container whose requests are its limits; `gpu` and `pages` are resources too, the rest are fields."""
+    """Build a container whose requests equal its limits. `gpu` and `pages` are resources; other keywords are
+    fields.
+    """
     amounts = {"cpu": str(cpu), "memory": memory}
     for short, resource in (("gpu", "example.com/gpu"), ("pages", "hugepages-2Mi")):
         if short in more:
@@ -36,7 +38,7 @@ def box(name: str = "main", cpu: object = "100m", memory: str = "100Mi", **more:
 
 
 def pod_of(name: str, *containers: JsonObject, **spec: Any) -> JsonObject:
-    """Guaranteed, if its containers are boxes. Init containers end at once."""
+    """Build a pod, which is Guaranteed if its containers come from `box`. Init containers exit at once."""
     passing = [item["name"] for item in spec.get("initContainers", ()) if "restartPolicy" not in item]
     notes = {f"fake.argosy.dev/exit-after-s.{each}": "0" for each in passing}
     pod = make_pod(name, containers=list(containers), annotations=notes, **spec)

@@ -1,4 +1,4 @@
-"""One hollow node against an API in memory, on virtual time: what the node agent's tests stand on."""
+"""The shared harness for kubelet tests: one hollow node and an in-memory API, in virtual time."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -24,7 +24,7 @@ MERGE_KEYS = {"conditions": "type", "podIPs": "ip", "hostIPs": "ip"}
 
 
 def strategic(target: Any, patch: Any) -> Any:
-    """Strategic merge as far as a status needs it."""
+    """Apply the subset of strategic merge patch that status updates need."""
     if not isinstance(patch, dict):
         return patch
     result = dict(target) if isinstance(target, dict) else {}
@@ -54,14 +54,14 @@ def _merge_list(old: list[JsonObject], patch: list[JsonObject], key: str) -> lis
 
 
 class NodeApi(MemoryApi):
-    """With strategic merge, and with the IPAM controller's part."""
+    """An in-memory API that also supports strategic merge patches and assigns pod CIDRs."""
 
     lagging = False
-    """Lists that any server may answer know of no pod yet."""
+    """Whether pod lists at resourceVersion 0 are empty, as from a stale cache."""
     pod_cidr = "10.244.1.0/24"
-    """What a new node gets; empty: nothing yet."""
+    """The pod CIDR for new nodes, or empty to assign none yet."""
     is_away = False
-    """Nothing can be read by name, so no agent registers."""
+    """Whether requests for named objects fail, so that no kubelet can register."""
 
     def _key(self, target: pb.Target) -> tuple[str, str, str]:
         if self.is_away:
@@ -114,7 +114,7 @@ class World:
         return self.agent
 
     async def stop(self) -> None:
-        """kill -9 of the agent: nothing is told to anyone."""
+        """Stop the kubelet abruptly, as kill -9 would."""
         if self._task is not None:
             self._task.cancel()
             await asyncio.gather(self._task, return_exceptions=True)
@@ -158,7 +158,7 @@ class World:
 
 
 def make_pod(name: str = "web", **spec: Any) -> JsonObject:
-    """A pod bound to the node, with one container, as the API server stores it; `annotations` and `uid` too."""
+    """Build a one-container pod bound to the node. Keywords other than `annotations` go into the spec."""
     annotations = spec.pop("annotations", {})
     containers = spec.pop("containers", [{"name": "main", "image": "busybox:1"}])
     return {

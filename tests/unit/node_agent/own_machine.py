@@ -1,4 +1,4 @@
-"""Runs a script as on a machine of its own: in new namespaces and a new cgroup, which end with it."""
+"""A helper that runs a script in new namespaces and a new cgroup, as if on its own machine."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ needs_containerd = pytest.mark.skipif(
 
 
 def play(module: str, folder: Path, *arguments: str) -> None:
-    """`python -m MODULE ARGUMENTS… FOLDER CGROUP`; what the agent logged there is shown when it fails."""
+    """Run `python -m MODULE ARGUMENTS… FOLDER CGROUP` in isolation, and show the kubelet's log if it fails."""
     cgroup = f"argosy-machine-test-{os.getpid()}"
     command = [
         *("unshare", "--net", "--mount", "--pid", "--uts", "--fork", "--kill-child"),

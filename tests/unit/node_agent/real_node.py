@@ -73,7 +73,7 @@ def become_node() -> None:
 
 
 class RealWorld(World):
-    """`World` with a real runtime under the agent."""
+    """A `World` whose kubelet uses a real containerd."""
 
     def __init__(self, host: Any, api: NodeApi, client: Any, cgroup: str, folder: str) -> None:
         super().__init__(host, api, client)

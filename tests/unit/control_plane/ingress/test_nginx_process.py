@@ -1,4 +1,4 @@
-"""What a client gets from nginx for given Ingresses: real requests through a real one."""
+"""Tests that send real requests through a real nginx configured from Ingresses."""
 
 from __future__ import annotations
 
@@ -113,7 +113,7 @@ def test_tls_by_host(edge: Edge) -> None:
         ingress("b", ("a.w.test", [path("/")]), tls=[{"hosts": ["*.w.test"], "secretName": "many"}]),
         ingress("c", ("*.w.test", [path("/", "other")]), tls=[{"hosts": ["*.w.test"], "secretName": "many"}]),
         ingress("d", ("plain.w.test", [path("/", "rest")])),
-        # Who has no rule for a host says nothing about its certificate.
+        # An Ingress cannot set the certificate of a host for which it has no rule.
         ingress("0", ("z.test", [path("/")]), tls=[{"hosts": ["x.test", "v.test"], "secretName": "many"}]),
     )
     assert edge.ask_tls("x.test", one).said["headers"]["X-Forwarded-Proto"] == "https"
@@ -136,7 +136,7 @@ def test_tls_by_host(edge: Edge) -> None:
 
 
 def test_every_host_is_also_served_under_localhost(edge: Edge) -> None:
-    """Whoever comes by a port of the machine names it, and it takes TLS as well."""
+    """Redirects keep the host port that the client named, because that port also accepts TLS."""
     own = certificate("x.test", "x.test.demo.localhost")
     edge.secrets(own=own)
     edge.serve(
@@ -189,7 +189,7 @@ def test_a_websocket_lives_through_a_reload(edge: Edge) -> None:
 
 
 def test_ingress_rejected_by_nginx_does_not_block_others(edge: Edge, servers: dict[str, str]) -> None:
-    """An upstream as it could come from an address that our own checks let through."""
+    """The invalid upstream stands for an address that the controller's own checks let through."""
     good, other = ingress("good", ("x.test", [path("/")])), ingress("other", ("y.test", [path("/", "other")]))
     edge.serve(good, other)
     edge.backends = {**servers, "rest": "10.0.0.1:99999"}

@@ -1,4 +1,4 @@
-"""Which regular expressions nginx is given."""
+"""Tests for which path regular expressions are passed to nginx."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Paths as ingress-nginx has them: expressions, rewriting with groups, `ImplementationSpecific`."""
+"""Tests for ingress-nginx path semantics: regexes, rewrites with capture groups, and `ImplementationSpecific`."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ REGEX = {f"{PREFIX}use-regex": "true"}
 
 
 def test_rewrite_target_capture_groups_work_as_in_common_charts(edge: Edge) -> None:
-    """Grafana's documentation, KubeRay's chart, and ingress-nginx's own example."""
+    """The cases come from Grafana's documentation, KubeRay's chart and ingress-nginx's own example."""
     made = {
         "grafana.test": ("/grafana/?(.*)", "Prefix", "/$1"),
         "ray.test": ("/raycluster-ingress/(.*)", "Exact", "/$1"),

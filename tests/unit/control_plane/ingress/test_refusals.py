@@ -1,4 +1,4 @@
-"""Which Ingresses are left out when nginx refuses a configuration, by an nginx that refuses what a test says."""
+"""Tests for which Ingresses are excluded when nginx rejects a configuration, using a fake nginx."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def together(*hosts: str) -> Callable[[set[str]], bool]:
 
 
 class Picky(Nginx):
-    """Refuses configurations with hosts that `refuses` says; a configuration is its hosts."""
+    """A fake nginx whose configuration is a list of hosts, rejected if any predicate in `refuses` matches."""
 
     def __init__(self, *refuses: Callable[[set[str]], bool]) -> None:
         super().__init__("/nowhere")
@@ -46,7 +46,7 @@ class World:
         self.refusals = Refusals(self.nginx, lambda found: " ".join(found.servers))
 
     def serve(self, *ingresses: JsonObject) -> set[str]:
-        """The hosts that are served."""
+        """Apply the Ingresses and return the hosts that are served."""
         asyncio.run(self.refusals.apply(ingresses, build))
         return self.nginx.served
 
@@ -107,7 +107,7 @@ def test_rejected_ingress_keeps_its_last_good_version_until_it_changes() -> None
 
 
 def test_served_ingress_that_nginx_no_longer_accepts_is_dropped() -> None:
-    """As when an address behind it is one that nginx does not take."""
+    """This happens, for example, when nginx rejects one of its backend addresses."""
     world = World()
     x, y = of("x"), of("y")
     world.serve(x, y)

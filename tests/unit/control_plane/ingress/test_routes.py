@@ -1,4 +1,4 @@
-"""Ingress objects as nginx's configuration: who serves which path, and that nothing they say can break it."""
+"""Tests for turning Ingresses into nginx configuration: path ownership, and safety against any input."""
 
 from __future__ import annotations
 
@@ -37,12 +37,12 @@ def text(found: routes.Routes, folder: str = "/nowhere") -> str:
 
 
 def refusal(folder: Path, config: str) -> str:
-    """What the real nginx has against it."""
+    """Return the real nginx's error for a configuration, or an empty string."""
     return asyncio.run(Nginx(str(folder)).refusal(config))
 
 
 def block(config: str, host: str, pattern: str) -> str:
-    """What a host's location does."""
+    """Return the body of a host's location block."""
     server = config.split(f"server_name {host};")[1].split("  server {")[0]
     return server.split(f"location {pattern} {{")[1].split("}")[0]
 

@@ -1,4 +1,4 @@
-"""Whom the metrics server takes for a node: its certificate names the address, or says that it is one."""
+"""Tests that the metrics server trusts a kubelet whose certificate names its address or identifies it as a node."""
 
 from __future__ import annotations
 

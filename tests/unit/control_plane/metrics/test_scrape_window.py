@@ -1,4 +1,4 @@
-"""From counters to usage: two scrapes make a rate, and what cannot be told is left out."""
+"""Tests for computing usage rates from two scrapes, omitting those that cannot be computed."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -13,7 +13,7 @@ from argosy.node_agent.machine.group_usage import GroupUsage
 
 
 def scraped(at_s: float, **cpu_s: float) -> Scrape:
-    """Containers named POD__CONTAINER in namespace default."""
+    """Build a scrape of containers in the default namespace, given as POD__CONTAINER keywords."""
     containers = {("default", *name.split("__")): Point(at_s, value, 100) for name, value in cpu_s.items()}
     return Scrape(Point(at_s, sum(cpu_s.values()), 1000), containers)  # type: ignore[arg-type]
 

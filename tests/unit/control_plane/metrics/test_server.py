@@ -1,4 +1,4 @@
-"""The metrics server over an API in memory, beside a Prometheus that is away."""
+"""Tests for the metrics server when Prometheus is unreachable, against an in-memory API."""
 
 import json
 
@@ -17,7 +17,7 @@ externalRules:
 
 @scene(run)
 async def test_unreachable_prometheus_emits_an_event_and_is_retried(world: World) -> None:
-    """An autoscaler only hears that there is no such metric."""
+    """The Event is needed because an autoscaler sees only that the metric does not exist."""
     data = {"prometheus-url": "http://10.0.0.9:9090", "config.yaml": RULES}
     settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "metrics-adapter"}, "data": data}
     settings["metadata"]["namespace"] = "kube-system"  # type: ignore[index]

@@ -1,4 +1,4 @@
-"""A control plane with a scheduler, each part with its own rights, on virtual time."""
+"""A control plane and scheduler for DRA tests, each with its own RBAC identity, in virtual time."""
 
 from typing import Any
 
@@ -25,7 +25,7 @@ class Devices:
 
     @staticmethod
     async def start(cluster: Cluster, *objects: JsonObject, nodes: str = "ab") -> "Devices":
-        """With nodes of one letter, the class `gpu`, and these objects."""
+        """Start the scheduler with one node per letter in `nodes`, the DeviceClass `gpu`, and these objects."""
         cluster.controllers(*CONTROLLERS)
         client = await cluster.serve("api:6446", User("system:kube-scheduler", ("system:authenticated",)))
         scheduler = Scheduler(Config(api_servers=("api:6446",), leader_elect=False), cluster.host, client)
@@ -61,7 +61,7 @@ class Devices:
         return str((conditions.get(await self.pod(name), "PodScheduled") or {}).get("message", ""))
 
     async def devices(self, name: str) -> list[str]:
-        """Of a pod, as `pool/device`."""
+        """Return a pod's allocated devices as `pool/device`."""
         own = [await self.claim(each) for each in claims.claim_names(await self.pod(name))]
         return [
             f"{item['pool']}/{item['device']}" for each in own for item in claims.results(claims.allocation(each))

@@ -1,4 +1,4 @@
-"""The scheduler's rules once more, the slow way: node by node and pod by pod, with no columns and no indexes."""
+"""A slow reference implementation of the scheduler's filters and scores, without columns or indexes."""
 
 import math
 from collections import Counter

@@ -1,4 +1,4 @@
-"""Pods with ResourceClaims, from their templates to their nodes and back."""
+"""Tests for scheduling pods with ResourceClaims, from template to allocation and release."""
 
 import pytest
 

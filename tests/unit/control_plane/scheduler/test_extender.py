@@ -1,4 +1,4 @@
-"""An extender behind TLS, on a real connection."""
+"""Tests for calling a scheduler extender over real TLS."""
 
 import asyncio
 import json

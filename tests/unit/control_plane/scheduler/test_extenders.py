@@ -1,4 +1,4 @@
-"""The scheduler with extenders: what they are sent, what becomes of their answers, and who waits for them."""
+"""Tests for scheduler extenders: their requests, the effect of their responses, and which pods wait for them."""
 
 import asyncio
 import json
@@ -30,7 +30,7 @@ def file(*extenders: JsonObject) -> str:
 
 
 def serve(api: FakeApi, answer: Callable[[Any], Any], host: str = "one", takes_s: float = 0) -> list[JsonObject]:
-    """The questions, as they come."""
+    """Serve a fake extender, and return the list to which its requests are appended."""
     asked: list[JsonObject] = []
 
     async def handle(request: Request) -> Response:

@@ -1,4 +1,4 @@
-"""What /metrics says of pods that wait."""
+"""Tests for the scheduler's metrics about pending pods."""
 
 import asyncio
 
@@ -32,5 +32,5 @@ async def test_gated_and_unschedulable_pods_are_counted_while_they_are_so(
     api.remove("pods", "default/large")
     await asyncio.sleep(3)
     assert not shown(scheduler, "scheduler_pending_pods") and not shown(scheduler, "scheduler_unschedulable_pods")
-    # The time behind the gate is not the scheduler's.
+    # Time spent behind a scheduling gate is not counted.
     assert 1.9 < shown(scheduler, "scheduler_pod_scheduling_sli_duration_seconds_sum")['{attempts="1"}'] < 2.1

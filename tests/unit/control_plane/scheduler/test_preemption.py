@@ -1,4 +1,4 @@
-"""Preemption: who has to go, from where, and that nobody goes in vain."""
+"""Tests for choosing preemption victims and nodes, without evicting pods needlessly."""
 
 import asyncio
 from typing import Any

@@ -1,4 +1,4 @@
-"""Room that is kept for a pod: who respects it, when it is given up, and what a refused binding leads to."""
+"""Tests for nominated nodes: who respects a nomination, when it is cleared, and rejected bindings."""
 
 import asyncio
 from typing import Any

@@ -1,4 +1,4 @@
-"""The whole scheduler beside an API: what ends up where, what is said, and what happens when things go wrong."""
+"""Tests for the whole scheduler against a fake API: placement, Events and error handling."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""The scheduler's log names each decision, and at the level debug its reasons, in few lines however many nodes."""
+"""Tests that the scheduler logs each decision, with reasons at debug level, in few lines for any cluster size."""
 
 import asyncio
 import logging
@@ -12,7 +12,7 @@ from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
 
 
 async def said(api: FakeApi, caplog: pytest.LogCaptureFixture, level: int, cpu: str) -> list[str]:
-    """Of one pod, where 20 nodes are too small for a whole CPU, and one of the 10 others has much more room."""
+    """Schedule one pod and return its log lines. Of 30 nodes, 20 have under one CPU and one is much larger."""
     caplog.set_level(level, "scheduler.scheduler")
     for number in range(30):
         api.put("nodes", node(f"n{number}", cpu="500m" if number < 20 else "64" if number == 25 else "2"))

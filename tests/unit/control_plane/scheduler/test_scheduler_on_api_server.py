@@ -1,4 +1,4 @@
-"""The scheduler on a real API server, as the user it is in a cluster: rights, bindings, conditions, events, lease."""
+"""Tests for the scheduler against a real API server: RBAC, bindings, conditions, Events and its Lease."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -17,7 +17,7 @@ PATIENCE_S = 20.0
 
 
 async def until(check: Callable[[], Awaitable[Any]]) -> Any:
-    """What `check` gives once it gives something true."""
+    """Poll `check` until it returns a true value, and return that value."""
     async with asyncio.timeout(PATIENCE_S):
         while True:
             found = await check()
@@ -79,7 +79,7 @@ async def test_pods_are_bound_with_conditions_and_events(*, tmp_path: Path) -> N
 
 
 async def _status(api: Api, name: str, cpu: str) -> None:
-    """What the node's agent and the node controller do: say what it has, and take the taint of new nodes off."""
+    """Report a node's capacity and remove its initial taint, as the kubelet and node controller do."""
     nodes = api.client().resource("", "v1", "nodes")
     found = await nodes.get(name)
     found = await nodes.update({**found, "spec": {**meta.spec(found), "taints": []}})

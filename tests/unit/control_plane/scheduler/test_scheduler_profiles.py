@@ -1,4 +1,4 @@
-"""What a configuration's profiles do to where pods go."""
+"""Tests for how scheduler profiles affect pod placement."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""A pod that is being resized counts for the most of what it asks for, was granted and has."""
+"""Tests that a resizing pod counts as the maximum of its desired, allocated and actual resources."""
 
 import asyncio
 

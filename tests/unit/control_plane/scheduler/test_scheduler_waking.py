@@ -1,4 +1,4 @@
-"""What lets a waiting pod be tried again, and what does not. A pod that nothing wakes waits for five minutes."""
+"""Tests for which cluster events requeue a pending pod. Without one, the pod waits five minutes."""
 
 import asyncio
 from collections.abc import Callable
@@ -175,7 +175,7 @@ async def test_zero_max_backoff_disables_backoff(api: FakeApi, _scheduler: Sched
 
 
 async def full(api: FakeApi, *names: str) -> None:
-    """Nodes with one pod each, which take their time to end."""
+    """Create nodes that are each filled by one pod, which terminates gracefully."""
     api.graceful = True
     for name in names:
         api.put("nodes", node(name))

@@ -1,4 +1,4 @@
-"""Clusters for scheduler tests: makers of nodes and pods, and an API that lists, watches, binds and patches."""
+"""Helpers for scheduler tests: node and pod builders, and a fake API that lists, watches, binds and patches."""
 
 import asyncio
 import tempfile
@@ -145,7 +145,7 @@ class FakeApi(BuiltinResources):
         self.graceful = False
         """Deleted objects stay, marked, until a test removes them."""
         self.http = MemoryHttp()
-        """Where extenders are."""
+        """The in-memory HTTP network on which extenders are served."""
         self.delete_takes_s = 0.0
         self.bindings = 0
         self.most_bindings_at_once = 0
@@ -204,7 +204,7 @@ class FakeApi(BuiltinResources):
 
 
 def run(test: Callable[[FakeApi, Scheduler, Host], Awaitable[None]], file: str = "", **options: Any) -> None:
-    """Run `test` on virtual time beside a scheduler. `file`: its configuration, without kind and version."""
+    """Run `test` with a scheduler in virtual time. `file` is its configuration, without kind and apiVersion."""
 
     async def main() -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), 1)

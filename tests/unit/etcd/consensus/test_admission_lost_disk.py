@@ -1,4 +1,4 @@
-"""Members that come back without their disk: they must not take part, and every true first start must go on."""
+"""Tests that a member restarted without its data cannot rejoin, while a real first start always can."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -17,7 +17,7 @@ KEYS = [b"k%d" % number for number in range(5)]
 
 
 async def found(client: Client, within_s: float = 30.0) -> list[bytes]:
-    """Which of the keys a majority knows of, once there is one."""
+    """Wait for a quorum and return which of the test keys exist."""
     async with asyncio.timeout(within_s):
         while True:
             for member in range(3):
@@ -28,7 +28,7 @@ async def found(client: Client, within_s: float = 30.0) -> list[bytes]:
 
 
 async def refused(cluster: Cluster, name: str, within_s: float = 30.0) -> str:
-    """Wait until a member has ended by itself; gives its reason."""
+    """Wait for a member to exit with `DiskLost`, and return the message."""
     async with asyncio.timeout(within_s):
         while not cluster.tasks[name].done():
             await asyncio.sleep(0.05)
@@ -55,7 +55,7 @@ def simulated(body: Callable[[], Awaitable[None]]) -> None:
 
 
 async def only_a_laggard_is_left(seed: int) -> tuple[Cluster, Client]:
-    """m2 has lost its disk, and of the others only m3 is up, which missed the writes."""
+    """Build a cluster where m2 has lost its disk and the only other running member, m3, missed the writes."""
     cluster, client = await settled(seed)
     await cluster.kill("m3")
     await write(client)
@@ -125,14 +125,14 @@ async def test_two_members_with_lost_disks_do_not_outvote_the_third() -> None:
 
 
 def keeps_data(cluster: Cluster, name: str) -> bool:
-    """Whether a member's log has the keys; alone it does not know that they are committed."""
+    """Return whether a member's log has the test keys. Alone, it cannot know that they are committed."""
     log = cluster.members[name]._wal
     return all(any(key in log[at][0] for at in range(len(log))) for key in KEYS)
 
 
 @scene(simulated)
 async def test_two_rebootstrapped_members_exit_when_the_third_returns_with_data() -> None:
-    """Nobody could tell them: the limit that argosy.etcd.consensus.admission names."""
+    """They cannot detect this earlier, a limitation described in argosy.etcd.consensus.admission."""
     cluster, client = await settled()
     await write(client)
     await cluster.kill(*NAMES)
@@ -222,7 +222,7 @@ async def test_bootstrap_completes_despite_repeated_crashes(*, seed: int) -> Non
 
 
 def of_before(cluster: Cluster, *names: str) -> None:
-    """Make folders what a release without identities left."""
+    """Remove the identity files, to simulate data directories from a release that had none."""
     for name in names:
         cluster.disks[name].unlink(f"/{name}/identity")
 

@@ -26,18 +26,18 @@ from tests.unit.etcd.changing_cluster import Changing, Operator
 NAMES = ("m1", "m2", "m3")
 KEYS = [b"k%d" % number for number in range(5)]
 AGE_S = 2 * marks.RENEW_S
-"""Of copies: younger ones than a mark are nothing that anybody could tell."""
+"""The age of the disk copies. A copy newer than the last mark could not be detected as stale."""
 
 
 async def founded(seed: int = 1) -> tuple[Changing, Operator]:
-    """Three members by their flags."""
+    """Start a cluster with three initial members."""
     cluster = Changing(seed, NAMES)
     await cluster.until_agreed(3)
     return cluster, Operator(cluster, "operator")
 
 
 async def changed(seed: int = 1) -> tuple[Changing, Operator]:
-    """Two of them were added to the first."""
+    """Start a one-member cluster and add two more members."""
     cluster = Changing(seed, ("m1",))
     await cluster.until_agreed(1)
     operator = Operator(cluster, "operator")
@@ -49,7 +49,7 @@ async def changed(seed: int = 1) -> tuple[Changing, Operator]:
 
 
 def moved(disk: SimDisk, old: str, new: str) -> SimDisk:
-    """A copy of one member's folder where another's is looked for."""
+    """Return a disk with member `old`'s data directory copied to member `new`'s path."""
     copy = SimDisk()
     for folder in ("", "/wal", "/snapshot"):
         for name in disk.listdir(f"/{old}{folder}"):
@@ -62,17 +62,17 @@ def moved(disk: SimDisk, old: str, new: str) -> SimDisk:
 
 
 async def an_older_copy(cluster: Changing, saved: dict[str, SimDisk]) -> None:
-    """Restored from a backup of the machine."""
+    """Replace m3's disk with an older copy, as when a machine is restored from backup."""
     cluster.disks["m3"] = saved["m3"].copy()
 
 
 async def another_s_folder(cluster: Changing, saved: dict[str, SimDisk]) -> None:
-    """Copied from `m1`, as if members were alike."""
+    """Replace m3's data directory with a copy of m1's."""
     cluster.disks["m3"] = moved(cluster.disks["m1"], "m1", "m3")
 
 
 async def a_twin_s_folder(cluster: Changing, saved: dict[str, SimDisk]) -> None:
-    """Of another store with the same names and flags."""
+    """Replace m3's disk with one from another cluster that has the same names and flags."""
     twin, _ = await (changed if cluster.known else founded)(seed=2)
     await twin.kill(*NAMES)
     cluster.disks["m3"] = twin.disks["m3"]
@@ -84,7 +84,7 @@ Begin = Callable[[], Awaitable[tuple[Changing, Operator]]]
 
 
 async def known(operator: Operator, within_s: float = 30.0) -> list[bytes] | None:
-    """Which keys a majority has; None when there is none."""
+    """Return the keys that a quorum has, or None if no quorum forms in time."""
     request = pb.RangeRequest(key=b"k", range_end=b"l").SerializeToString()
     try:
         async with asyncio.timeout(within_s):
@@ -100,7 +100,7 @@ async def known(operator: Operator, within_s: float = 30.0) -> list[bytes] | Non
 
 
 async def put(operator: Operator, key: bytes) -> None:
-    """Until it is acknowledged."""
+    """Put a key, retrying until it is acknowledged."""
     while True:
         with contextlib.suppress(RpcError):
             await operator.call("Put", pb.PutRequest(key=key).SerializeToString())
@@ -109,7 +109,7 @@ async def put(operator: Operator, key: bytes) -> None:
 
 
 async def forgetful(begin: Begin, harm: Harm) -> tuple[Changing, Operator]:
-    """See the module."""
+    """Set up the scenario in the module docstring, using `harm` to replace m3's data."""
     cluster, operator = await begin()
     saved = {name: disk.copy() for name, disk in cluster.disks.items()}
     for _ in range(10):
@@ -144,7 +144,7 @@ async def test_acknowledged_writes_survive_a_stale_or_foreign_data_directory(*, 
 
 
 def everybody(self: Admission, peer: str, said: object) -> None:
-    """Takes part, whatever folder it has."""
+    """Admit a peer without checking its data directory."""
     self._standings[peer] = admission.Standing.ADMITTED
     self._welcome(peer)
 
@@ -173,7 +173,7 @@ async def test_without_the_owner_check_a_foreign_data_directory_loses_writes(
 
 
 async def with_other_flags(begin: Begin) -> tuple[Changing, Operator]:
-    """`m1` missed the writes, and is started as if it were alone."""
+    """Restart m1, which missed the writes, with the flags of a one-member cluster."""
     cluster, operator = await forgetful(begin, an_older_copy)
     await cluster.kill("m1")
     await cluster.kill("m3")
@@ -201,7 +201,7 @@ async def test_without_the_wal_owner_check_changed_flags_lose_writes(*, monkeypa
 
 @scene(virtual_time)
 async def test_data_directory_of_another_cluster_stops_only_its_own_member() -> None:
-    """It contradicts the two others, and each of them only it."""
+    """That member conflicts with both others, while each of them conflicts only with it."""
     cluster, operator = await founded()
     await cluster.kill("m3")
     await a_twin_s_folder(cluster, {})
@@ -216,7 +216,7 @@ async def test_data_directory_of_another_cluster_stops_only_its_own_member() -> 
 
 @scene(virtual_time)
 async def test_data_directory_of_another_member_is_rejected() -> None:
-    """Also where the members changed, and it is the folder that says who they are."""
+    """This also holds after reconfiguration, when the data directory defines the membership."""
     cluster, _ = await changed()
     await cluster.kill("m3")
     cluster.disks["m3"] = moved(cluster.disks["m1"], "m1", "m3")

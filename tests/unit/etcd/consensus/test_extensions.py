@@ -1,4 +1,4 @@
-"""Commands that older releases pass over: who may begin with them, and who must not open the store afterwards."""
+"""Tests for commands that older releases ignore: when they are allowed, and blocking downgrades afterwards."""
 
 import asyncio
 
@@ -17,7 +17,7 @@ USER = pb.AuthUserAddRequest(name="ann", hashedPassword="digest").SerializeToStr
 
 
 class FirstHead(msgspec.Struct, array_like=True):
-    """What releases read that know format 1 only."""
+    """The snapshot header as read by releases that know only format 1."""
 
     format: int
     cluster_id: int
@@ -31,7 +31,7 @@ class FirstHead(msgspec.Struct, array_like=True):
 
 
 async def head(cluster: Cluster, name: str) -> FirstHead:
-    """Of a member's snapshot, once it has one."""
+    """Wait for a member's snapshot and return its header."""
     path = f"/{name}/snapshot/snapshot"
     while not cluster.disks[name].exists(path):
         await asyncio.sleep(0.1)

@@ -1,4 +1,4 @@
-"""What a write costs the members, in messages and syncs, and how long it waits for one that does not answer."""
+"""Tests for the messages and fsyncs per write, and how long a write waits for an unresponsive member."""
 
 import asyncio
 from collections import Counter
@@ -15,7 +15,7 @@ NO_SNAPSHOTS = {"snapshot_bytes": 1 << 20}
 
 
 async def quiet(*, is_quick: bool) -> tuple[Cluster, Client]:
-    """Its members have said where they serve, and a write has shown how quick they are."""
+    """Start an idle cluster whose members have published their URLs and been timed by a first write."""
     cluster, client = await settled(is_quick=is_quick, **NO_SNAPSHOTS)
     await asyncio.sleep(1)
     await put(client, 0, b"first")
@@ -78,7 +78,7 @@ async def test_leader_replicates_to_all_followers_at_once_when_commits_are_slow(
 @pytest.mark.parametrize("is_quick", [True, False])
 @scene(virtual_time)
 async def test_an_entry_is_sent_to_each_member_once(*, is_quick: bool) -> None:
-    """Each acknowledgement had all sent again that was on its way."""
+    """Regression test: each acknowledgement used to resend all entries in flight."""
     cluster, client = await quiet(is_quick=is_quick)
     said = cluster.overhear()
 

@@ -1,4 +1,4 @@
-"""A leader that hands over: nothing is lost, nobody waits for an election, and a transfer that fails does no harm."""
+"""Tests that leadership transfer loses no writes, needs no election timeout, and is harmless when it fails."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.unit.etcd.sim_cluster import NAMES, Cluster, put, settled
 
 
 async def three(seed: int) -> tuple[Cluster, str, str]:
-    """A cluster at rest, its leader and a follower."""
+    """Start a cluster, and return it with the names of its leader and a follower."""
     cluster = Cluster(seed)
     for name in NAMES:
         cluster.boot(name)
@@ -27,7 +27,7 @@ async def three(seed: int) -> tuple[Cluster, str, str]:
 
 
 async def write(cluster: Cluster, member: str, key: bytes, answered: list[bytes]) -> None:
-    """One put after the other, for ever."""
+    """Put increasing values forever, appending each acknowledged one to `answered`."""
     number = 0
     while True:
         number += 1

@@ -1,4 +1,4 @@
-"""Leases as a cluster keeps them."""
+"""Tests for etcd leases in a multi-member cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Member links over real sockets: who may join, what is let through, and how bad input ends."""
+"""Tests for peer connections over real sockets: authentication, message delivery and bad input."""
 
 import asyncio
 import functools
@@ -26,7 +26,7 @@ def free_port() -> int:
 
 
 class Ends:
-    """Two members and what they heard."""
+    """Two peers and the messages each has received."""
 
     def __init__(self, folder: Path) -> None:
         self.addresses = {"m1": f"127.0.0.1:{free_port()}", "m2": f"127.0.0.1:{free_port()}"}
@@ -130,7 +130,7 @@ async def test_another_cluster_is_refused(ends: Ends, *, caplog: pytest.LogCaptu
 async def test_repeated_dials_from_an_unknown_member_are_logged_once(
     ends: Ends, *, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """All others were replaced while it was away: they dial again and again, and might be strangers."""
+    """If all other members were replaced while one was down, it sees their repeated dials as strangers'."""
     old = TcpPeers("m1", CLUSTER, ends.addresses["m1"], ends.addresses, None)
     ends.peers.append(old)
     dials, accept = [0], old._accept
@@ -170,7 +170,7 @@ async def test_peer_certificate_from_another_ca_is_rejected(ends: Ends, *, caplo
 async def test_untrusted_peer_certificate_is_logged_on_both_sides(
     ends: Ends, *, tmp_path: Path, caplog: pytest.LogCaptureFixture, stranger: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It trusts the right authority, but its own certificate is another's."""
+    """The peer trusts the right CA, but its own certificate is from another CA."""
     monkeypatch.setattr(peers, "SILENT_S", 0.2)
     monkeypatch.setattr(peers, "BEAT_S", 0.1)
     caplog.set_level("INFO")

@@ -1,4 +1,4 @@
-"""What is kept from pysyncobj, which would count it or do it: one test for each guard."""
+"""Tests for each guard that keeps unsafe messages from reaching pysyncobj."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def test_forwarded_membership_changes_and_writes_during_transfer_are_denied(*, i
 
 
 def test_append_entries_commits_and_acks_only_up_to_its_own_entries() -> None:
-    """What is behind them may be another leader's, and be cut off yet."""
+    """Later entries may be from another leader and may still be truncated."""
     follower = Side(leads=False)
     follower.engine.receive = lambda _node, message: (follower.taken.append(message), follower.answer(5))
     follower.hear(AppendEntries(TERM, 4, [(b"\0b", 2, 1)], 1, 1))

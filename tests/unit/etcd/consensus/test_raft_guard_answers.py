@@ -1,4 +1,4 @@
-"""What a follower answers to entries, and when: the guard on a log whose disk the test holds up."""
+"""Tests for how and when a follower acknowledges entries, with the test controlling its disk syncs."""
 
 from types import SimpleNamespace
 from typing import Any
@@ -48,7 +48,7 @@ def test_follower_with_no_new_entries_rarely_repeats_its_ack() -> None:
 
 
 def test_follower_repeats_its_ack_for_uncommitted_entries() -> None:
-    """The answer may have been lost with a connection, and the entry is not committed without it."""
+    """The first ack may have been lost with a connection, and the entry cannot commit without it."""
     follower = Follower()
     follower.sync(7)
     follower.engine.leader_commit_index = 6

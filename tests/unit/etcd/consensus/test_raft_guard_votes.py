@@ -1,4 +1,4 @@
-"""Whose vote counts: pysyncobj would take anybody's."""
+"""Tests for which votes count, because pysyncobj would accept any."""
 
 from __future__ import annotations
 

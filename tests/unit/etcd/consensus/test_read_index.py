@@ -1,4 +1,4 @@
-"""How many members a leader asks whether it still leads, before it answers a read."""
+"""Tests for how many members a leader pings to confirm its leadership before a read."""
 
 import asyncio
 from types import SimpleNamespace
@@ -67,7 +67,7 @@ async def test_reads_are_not_delayed_by_the_loss_of_either_follower() -> None:
 
 @scene(virtual_time)
 async def test_follower_reads_are_not_delayed_by_other_requests_to_the_leader() -> None:
-    """Its answer about a commit index was passed over when it had asked for a lease's time meanwhile."""
+    """Regression test: a read index response was ignored if a lease TTL request had been sent meanwhile."""
     loop = asyncio.get_running_loop()
     cluster = Cluster(1)
     for name in NAMES:

@@ -1,4 +1,4 @@
-"""When members may change, as etcd decides it, and what that does to those who are there."""
+"""Tests that membership changes follow etcd's rules, and for their effect on existing members."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ async def test_a_learner_neither_counts_nor_serves_and_is_promoted_once_it_has_t
 
 
 class FormerIdentity(msgspec.Struct, forbid_unknown_fields=True):
-    """As the release before reads it."""
+    """The identity file as the previous release reads it."""
 
     number: int
     own: str
@@ -114,7 +114,7 @@ class FormerIdentity(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def identity(cluster: Changing, member: str) -> bytes:
-    """The newer of the file's two slots."""
+    """Return the newer of the two slots in a member's identity file."""
     disk = cluster.disks[member]
     slots = [disk.open(f"/{member}/identity").pread(4096, at) for at in (0, 4096)]
     written = [slot[8 : 8 + int.from_bytes(slot[:4], "little")] for slot in slots]
@@ -203,7 +203,7 @@ async def test_a_member_moves_to_another_address() -> None:
 @pytest.mark.parametrize("count", [2, 3])
 @scene(virtual_time)
 async def test_leader_that_removes_itself_exits_once_the_others_know(*, count: int) -> None:
-    """It may have been elected with the change in its log."""
+    """The leader may have been elected with its own removal already in its log."""
     names = ("m1", "m2", "m3")[:count]
     cluster = Changing(1, names)
     await cluster.until_agreed(count)

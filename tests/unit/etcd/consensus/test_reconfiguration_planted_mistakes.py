@@ -1,4 +1,4 @@
-"""The usual mistakes of changing members, planted: in each scene one of them loses what was acknowledged."""
+"""Tests that inject common reconfiguration bugs and check that a scenario detects the lost writes."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ FOUNDERS = ("m1", "m2", "m3")
 
 
 class Puts(Writer):
-    """One put after the other, each to a key of its own."""
+    """A client that puts one new key after another and remembers which were acknowledged."""
 
     acknowledged: dict[str, None]
 
     async def put(self, member: str, count: int, within_s: float) -> None:
-        """Until so many are acknowledged, or the time is over."""
+        """Attempt up to `count` puts on a member, stopping after `within_s`."""
         self.acknowledged = getattr(self, "acknowledged", {})
         loop = asyncio.get_running_loop()
         until, number = loop.time() + within_s, 0
@@ -64,7 +64,7 @@ async def settled(founders: tuple[str, ...] = FOUNDERS, **flags: int) -> tuple[C
 
 
 def cut(cluster: Changing, some: list[str]) -> None:
-    """Between these and all others."""
+    """Partition these members from all others."""
     for one in some:
         for other in cluster.members:
             if other not in some:
@@ -72,11 +72,11 @@ def cut(cluster: Changing, some: list[str]) -> None:
 
 
 class Useless(Exception):
-    """The scene shows nothing."""
+    """The scenario made too little progress to prove anything."""
 
 
 def require_progress(client: Puts) -> None:
-    """The majority goes on; its first answers may be lost with its leader."""
+    """Require that the majority kept writing. Its first responses may be lost with its leader."""
     if len(client.acknowledged) < 4:
         raise Useless(client.acknowledged)
 
@@ -120,7 +120,7 @@ async def a_leader_that_is_cut_off_removes_the_others() -> None:
 
 
 async def a_founder_that_was_alone_comes_back() -> None:
-    """It missed what the others did since, and its flags name nobody else."""
+    """The founder missed later writes, and its flags name no other member."""
     cluster, client = await settled(("m1",), snapshot_bytes=1 << 20)
     operator = Operator(cluster, "operator")
     await operator.add("m2")
@@ -139,7 +139,7 @@ async def a_founder_that_was_alone_comes_back() -> None:
 
 
 async def a_minority_has_a_learner_whom_it_asks_for_a_vote() -> None:
-    """Two of five, and a member that has the log but does not count."""
+    """Partition two of five voters with a learner, which has the log but no vote."""
     founders = ("m1", "m2", "m3", "m4", "m5")
     cluster, client = await settled(founders)
     operator, leader = Operator(cluster, "operator"), cluster.leader()
@@ -166,7 +166,7 @@ SCENES = [
 
 @pytest.fixture
 def unchecked(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What an operator may not ask for is no help here, nor that candidates ask voters only: learners answer, too."""
+    """Disable reconfiguration checks, and make candidates request votes from learners too."""
     monkeypatch.setattr(Reconfiguration, "_check", lambda *_: None)
     send = RaftGuard.send
 

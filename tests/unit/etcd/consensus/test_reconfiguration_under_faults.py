@@ -1,5 +1,6 @@
-"""Members come and go while clients write, under partitions, crashes and power cuts: no acknowledged step is lost,
-all members agree in the end, and planted mistakes of the usual kinds are noticed."""
+"""Tests for membership changes under partitions, crashes and power cuts while clients write.
+No acknowledged write may be lost, all members must agree in the end, and injected bugs must be detected.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +20,7 @@ SEEDS = range(300 if SOAKING else 2)
 
 
 async def faults(cluster: Changing) -> None:
-    """For ever: what may happen to members that are there, healed again after some time."""
+    """Inject random partitions and restarts forever, healing the network from time to time."""
     rng = cluster.rng
     while True:
         await asyncio.sleep(0.5 + 4 * rng.random())

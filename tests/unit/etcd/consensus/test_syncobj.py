@@ -1,4 +1,4 @@
-"""What the adapter takes for granted of pysyncobj's insides: another version may have renamed them without a word."""
+"""Tests that the pysyncobj internals the adapter relies on still exist, since a new version may rename them."""
 
 import inspect
 import re

@@ -1,4 +1,4 @@
-"""Who asks: a login counts at once, also where it is not known yet."""
+"""Tests that an etcd login works at once, even on a member that has not applied it yet."""
 
 from __future__ import annotations
 

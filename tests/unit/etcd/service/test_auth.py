@@ -1,4 +1,4 @@
-"""What the conformance suite cannot see of users: certificates, and what is on disk."""
+"""Tests for the parts of etcd auth that the conformance suite cannot see: certificates and stored data."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from tests.unit.etcd.users import SWITCH_ON
 
 
 async def switch_on(channel: Channel, *names: str) -> None:
-    """Users with the password `a secret` and the role `root`."""
+    """Add users with the password `a secret` and the role `root`, then enable authentication."""
     for name in names:
         for method, request in (
             ("UserAdd", pb.AuthUserAddRequest(name=name, password="a secret")),

@@ -1,4 +1,4 @@
-"""What the ordinary way refuses, or does otherwise, the short one leaves to it."""
+"""Tests that the KV fast path declines requests that the normal path rejects or handles differently."""
 
 from __future__ import annotations
 
@@ -84,6 +84,6 @@ def test_fast_path_declines_when_the_store_is_in_a_special_state(
 @pytest.mark.parametrize("method", CALLS)
 @pytest.mark.parametrize("request_", [b"\xff", b""])
 def test_fast_path_declines_invalid_requests(method: str, request_: bytes) -> None:
-    """Without a key, or no message at all."""
+    """The request either has no key or is not valid protobuf."""
     store = LocalStore(real_host())
     assert not takes(store, method, request_)

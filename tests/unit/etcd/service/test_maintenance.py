@@ -1,4 +1,4 @@
-"""Alarms as clients ask about them."""
+"""Tests for querying alarms."""
 
 from __future__ import annotations
 

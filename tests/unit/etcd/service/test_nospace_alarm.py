@@ -1,4 +1,4 @@
-"""The alarm about room: raised when a disk or the quota is full, cleared when there is room again."""
+"""Tests that the NOSPACE alarm is raised when the disk or quota is full and cleared when space returns."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What gRPC's own tools ask."""
+"""Tests for gRPC server reflection."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What clients are told that ask for a member with a leader, and those whose member stops."""
+"""Tests for the errors that clients get when they require a leader or their member stops."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -19,13 +19,13 @@ NO_LEADER = "UNAVAILABLE: etcdserver: no leader"
 
 
 async def _once(request: bytes) -> AsyncIterator[bytes]:
-    """One request on a stream that stays open."""
+    """Yield one request and keep the stream open."""
     yield request
     await asyncio.get_running_loop().create_future()
 
 
 async def _end(channel: Channel, method: str, request: bytes, metadata: dict[str, str | bytes]) -> str:
-    """How a stream ends; empty for a clean end."""
+    """Return the error that ends a stream, or an empty string for a clean end."""
     try:
         async for _ in channel.stream(method, _once(request), metadata=metadata):
             pass
@@ -83,7 +83,7 @@ async def test_leader_election_does_not_end_streams() -> None:
 
 @scene(virtual_time)
 async def test_stopping_member_ends_its_streams_with_unavailable() -> None:
-    """A clean end, or any other code, is final to etcd's own clients: they would not look for another member."""
+    """etcd's clients treat a clean end or any other code as final, and would not try another member."""
     loop = asyncio.get_running_loop()
     cluster, client = await settled()
     channel = client.channels[0]

@@ -1,4 +1,4 @@
-"""bbolt files: what is written is read again, and a file that is not whole is refused rather than believed."""
+"""Tests that bbolt files round-trip and that damaged ones are rejected."""
 
 import pytest
 from hypothesis import given

@@ -1,4 +1,4 @@
-"""Members that begin with a snapshot file: what they hold, what they refuse, and what a crash leaves."""
+"""Tests for starting a member from a snapshot file: restored data, rejected files and crashes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, put
 
 
 def filled() -> Machine:
-    """Revision 6: `a` twice, `b` gone, `c` on a lease."""
+    """Return a state machine at revision 6, with `a` written twice, `b` deleted and `c` on a lease."""
     machine = Machine()
     machine.apply(Kind.LEASE_GRANT, pb.LeaseGrantRequest(ID=-5, TTL=600).SerializeToString())
     for key, value, lease in ((b"a", b"1", 0), (b"a", b"2", 0), (b"b", b"1", 0), (b"c", b"1", -5)):
@@ -31,7 +31,7 @@ def filled() -> Machine:
 
 
 def begun(disk: SimDisk, **flags: object) -> Machine:
-    """A member's state after it began with /f."""
+    """Restore a member from the snapshot file /f and return its state machine."""
     config = Config(name="m", data_dir="/m", listen_client="", initial_snapshot="/f", **flags)  # type: ignore[arg-type]
     begin_folder(disk, config)
     machine = Machine()
@@ -78,7 +78,7 @@ def test_restore_preserves_keys_history_and_leases() -> None:
 
 
 def test_bump_revision_marks_earlier_revisions_compacted() -> None:
-    """What `etcdutl snapshot restore --bump-revision 1000 --mark-compacted` is for: clients list anew."""
+    """As with `etcdutl snapshot restore --bump-revision 1000 --mark-compacted`, clients must list again."""
     disk = SimDisk()
     snapshot_files.save(disk, "/f", filled())
     again = begun(disk, bump_revision=1000)
@@ -100,7 +100,7 @@ def test_restore_drops_nospace_alarms_and_keeps_corrupt_alarms() -> None:
 
 
 def change(revision: int, key: bytes, create_revision: int = 0, number: int = 0) -> tuple[bytes, bytes]:
-    """As etcd stores it; without `create_revision` a deletion."""
+    """Encode one change as etcd stores it. Without `create_revision`, it is a deletion."""
     place = struct.pack(">QcQ", revision, b"_", number)
     if not create_revision:
         return place + b"t", pb.KeyValue(key=key).SerializeToString()
@@ -110,7 +110,9 @@ def change(revision: int, key: bytes, create_revision: int = 0, number: int = 0)
 
 
 def test_restore_finishes_a_compaction_that_etcd_had_started() -> None:
-    """In the file are versions that it was to remove, and what `etcdutl snapshot restore --bump-revision` puts in."""
+    """The file has versions awaiting compaction, and the entry that `etcdutl snapshot restore --bump-revision`
+    adds.
+    """
     disk = SimDisk()
     changes = [change(2, b"a", 2), change(3, b"a", 2), change(3, b"b", 3, 1), change(4, b"b"), change(5, b"c", 5)]
     place = struct.pack(">QcQ", 5, b"_", 0)
@@ -205,7 +207,7 @@ def test_restore_preserves_users_and_passwords() -> None:
 
 @pytest.mark.parametrize("own", [{}, {b"argosy": {b"users": with_users().users.save()}}])
 def test_upstream_etcd_snapshot_with_auth_enabled_is_rejected(own: dict[bytes, dict[bytes, bytes]]) -> None:
-    """Without them the keys would be open. What Argosy's store once wrote is outdated where an etcd made changes."""
+    """Restoring without the users would expose the keys, and Argosy's own copy is outdated once etcd changed them."""
     disk = SimDisk()
     auth = {b"authEnabled": b"\x01", b"authRevision": struct.pack(">Q", 99)}
     snapshot_files.write_tables(disk, "/f", {auth_buckets.AUTH: auth, **own})

@@ -1,4 +1,4 @@
-"""The changes that the store keeps: what the newest cost, and what memory older ones take."""
+"""Tests for the cost of reading recent changes and the memory that older ones use."""
 
 import base64
 import tracemalloc
@@ -12,7 +12,7 @@ from argosy.pb import etcd_pb2 as pb
 
 
 class Stretch(list[Item]):
-    """Whoever goes through it from the beginning passes by all that is older."""
+    """A list that fails when iterated, to detect scans from the oldest change."""
 
     def __iter__(self) -> Iterator[Item]:
         raise AssertionError("every change is looked at for the newest")

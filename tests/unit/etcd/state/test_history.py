@@ -1,4 +1,4 @@
-"""What a compaction frees, and how much of it at a time."""
+"""Tests for what compaction frees, and how much per step."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Versions are encoded as protobuf does."""
+"""Tests that key versions are encoded exactly as protobuf encodes them."""
 
 from __future__ import annotations
 

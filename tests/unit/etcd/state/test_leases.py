@@ -1,4 +1,4 @@
-"""When leases run out."""
+"""Tests for lease expiry."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The state machine against a dumb model: every revision's whole content is kept and compared."""
+"""Tests that compare the state machine with a simple model that stores every revision in full."""
 
 import pytest
 from hypothesis import given
@@ -26,7 +26,7 @@ operations = st.one_of(put, delete, txn, compact, snapshot, file)
 
 
 class Model:
-    """What etcd promises, with no thought of cost."""
+    """A simple, inefficient model of etcd's key-value semantics."""
 
     def __init__(self) -> None:
         self.states: list[dict[bytes, tuple[bytes, int, int, int]]] = [{}, {}]
@@ -96,7 +96,7 @@ def saved(disk: SimDisk, machine: Machine) -> Contents:
 
 
 def through_snapshot(machine: Machine, *, as_file: bool = False) -> Machine:
-    """Write, read and restore; the new machine must be the same. `as_file`: by way of what etcdctl saves."""
+    """Round-trip a machine through a snapshot and assert equality. `as_file` also uses etcdctl's file format."""
     disk = SimDisk()
     history = machine.history
     head = Head(1, 1, (b"", 2, 1), (b"", 1, 1), history.revision, history.compacted, [], [], [])

@@ -1,4 +1,4 @@
-"""The table of members: what a change may ask for, with etcd's codes and messages."""
+"""Tests for validating membership changes, with etcd's codes and messages."""
 
 from __future__ import annotations
 

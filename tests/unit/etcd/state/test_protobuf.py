@@ -1,4 +1,4 @@
-"""Numbers are encoded as protobuf does."""
+"""Tests that numbers are encoded exactly as protobuf encodes them."""
 
 from __future__ import annotations
 

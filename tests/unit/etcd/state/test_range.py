@@ -1,4 +1,4 @@
-"""Ranges that are cut to a size."""
+"""Tests for range responses that are limited by size."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The index of watched ranges against a search through all."""
+"""Tests that compare the index of watched ranges with a linear search."""
 
 from __future__ import annotations
 

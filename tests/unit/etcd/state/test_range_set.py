@@ -1,4 +1,4 @@
-"""Sets of keys as ranges, against each key."""
+"""Tests that compare range set operations with per-key checks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Sorted keys against a sorted list."""
+"""Tests that compare the sorted key container with a sorted list."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tokens over time."""
+"""Tests for the lifetime of etcd auth tokens."""
 
 from __future__ import annotations
 

@@ -74,7 +74,7 @@ async def test_a_watch_that_fell_behind_a_compaction_is_cancelled() -> None:
 
 @scene(real_time)
 async def test_a_watch_from_a_negative_revision_is_refused() -> None:
-    """As etcd 3.6 does: who reckons from a revision that is not there would miss changes unnoticed."""
+    """etcd 3.6 does the same. A client starting from such a revision would silently miss changes."""
     store = LocalStore(real_host())
     stream = store.hub.stream()
     stream.create(pb.WatchCreateRequest(key=b"a", start_revision=-1))
@@ -105,7 +105,7 @@ async def test_large_watch_response_is_split_into_fragments() -> None:
 
 
 async def told(stream: WatchStream) -> list[pb.WatchResponse]:
-    """All that it has to say now."""
+    """Return every response that the stream has ready."""
     found = []
     while True:
         waiting = asyncio.ensure_future(stream.next())

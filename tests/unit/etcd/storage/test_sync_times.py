@@ -1,4 +1,4 @@
-"""How long the log takes to reach the disk."""
+"""Tests for measuring WAL sync durations."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The log alone: groups, truncation, segments, torn tails, corruption, votes."""
+"""Tests for the WAL: group commits, truncation, segments, torn writes, corruption and votes."""
 
 import asyncio
 from collections.abc import Callable
@@ -22,7 +22,7 @@ def inline(work: Callable[[], None], done: Callable[[BaseException | None], None
 
 
 RECENT_BYTES = 40
-"""Three entries: all tests read older ones back from the disk."""
+"""Room for three entries in memory, so that every test reads older ones from disk."""
 
 
 def make(disk: SimDisk, owner: int = 7, segment_bytes: int = 4096, retain_bytes: int = 0) -> Wal:
@@ -191,7 +191,7 @@ def test_any_torn_last_group_is_cut_off(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(60))
 def test_a_flipped_bit_is_never_served(seed: int) -> None:
-    """One flipped bit anywhere in the records: refused, or in the last group and cut off, or in the zeros."""
+    """A flipped bit is rejected as corruption, truncated with the last group, or harmless in the padding."""
     rng = SeededRng(seed)
     disk = SimDisk()
     wal = make(disk)

@@ -1,4 +1,4 @@
-"""Which devices suit a container."""
+"""Tests for choosing devices for a container."""
 
 from __future__ import annotations
 

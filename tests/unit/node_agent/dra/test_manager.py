@@ -1,4 +1,4 @@
-"""A node agent with drivers of devices, on virtual time."""
+"""Tests for the kubelet with DRA drivers, in virtual time."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -26,7 +26,7 @@ from tests.unit.node_agent.node_world import NODE, World, make_pod, play
 
 
 class Driver:
-    """One process. Each claim has the devices `r0` and `r1`, for the requests of those names."""
+    """A fake DRA driver that gives every claim the devices `r0` and `r1`, for the requests of those names."""
 
     def __init__(self, name: str, endpoint: str, version: str) -> None:
         self.plugin = Plugin("DRAPlugin", name, endpoint, (f"{version}.DRAPlugin",))
@@ -66,7 +66,7 @@ class Driver:
 
 class Unwatched(PluginRegistry):
     async def run(self) -> None:
-        """Tests register drivers themselves."""
+        """Do nothing, because tests register drivers themselves."""
 
 
 class Node:
@@ -74,7 +74,7 @@ class Node:
         self.world, self._folder = world, folder
         self.network = MemoryNetwork(SeededRng(1))
         self.cdi: dict[str, list[str]] = {}
-        """By container, as the runtime was last given them."""
+        """The CDI devices last passed to the runtime, by container name."""
         create = world.runtime.create_container
 
         async def noting(sandbox_id: str, config: Any, sandbox: Any) -> str:
@@ -100,7 +100,7 @@ class Node:
         return driver
 
     async def pod(self, name: str, *names: str, drivers: tuple[str, ...] = (DRIVER,), **spec: Any) -> None:
-        """With claims that are reserved for it; its container uses them all, unless `containers` says otherwise."""
+        """Create a pod and claims reserved for it. Its container uses them all, unless `containers` is given."""
         client = self.world.client
         main = {
             "name": "main",

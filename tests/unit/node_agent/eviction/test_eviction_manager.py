@@ -1,4 +1,4 @@
-"""A node that runs short deletes images and ends pods, and takes no new ones."""
+"""Tests that a node under pressure deletes images, evicts pods and rejects new ones."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ async def test_unused_images_go_before_pods_do(world: World) -> None:
 
 @scene(play)
 async def test_image_needed_by_a_new_pod_is_not_deleted(world: World) -> None:
-    """It came while others were deleted."""
+    """The pod arrives while other images are being deleted."""
     world.api.put("pods", make_pod())
     await world.runtime.pull_image("third:1", None, None)
     await world.running("default/web")
@@ -158,7 +158,7 @@ async def test_eviction_grace_period_is_capped_by_threshold_and_pod_spec(
 
 @scene(play)
 async def test_slowly_terminating_pod_is_evicted_in_its_turn(world: World) -> None:
-    """Else the others would go one by one, while it keeps what the node is short of."""
+    """Otherwise the other pods would be evicted one by one while it still holds the scarce resource."""
     world.api.put("pods", make_pod("slow", terminationGracePeriodSeconds=900, annotations=STUBBORN))
     world.api.put("pods", make_pod("other", priority=10))
     await world.running("default/slow")
@@ -205,7 +205,7 @@ async def test_invalid_image_gc_settings_are_rejected(world: World, *, flags: di
 
 @scene(play)
 async def test_dead_containers_are_removed_before_pods_are_evicted(world: World) -> None:
-    """With their images. What an evicted pod wrote is in such a container, too."""
+    """Their images are removed too. An evicted pod's written data is also in such a container."""
     done = make_pod("done", containers=[{"name": "main", "image": "other:1"}], restartPolicy="Never")
     done["metadata"]["annotations"] = {"fake.argosy.dev/exit-after-s": "1"}
     world.api.put("pods", done)

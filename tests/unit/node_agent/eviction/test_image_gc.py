@@ -1,4 +1,4 @@
-"""Which images go."""
+"""Tests for which images the garbage collector deletes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who goes for a shortage, and what is said."""
+"""Tests for the order of evictions under node pressure, and their messages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pods that use more disk than they may are ended, with upstream's words."""
+"""Tests that pods over their ephemeral storage limits are evicted, with upstream's messages."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""One socket for all hollow nodes: the address that was dialled says which is meant."""
+"""Tests for the socket that all hollow nodes share, where the dialed address selects the node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Many hollow nodes in one process: each takes its own pods, and they share what they watch."""
+"""Tests for many hollow nodes in one process, which share watches but run their own pods."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -105,7 +105,7 @@ INIT = {"name": "init", "image": "busybox:1"}
     + [(restart, "side", None) for restart in ("Always", "Never")],
 )
 def test_only_job_and_init_containers_exit(restart: str, container: str, expected: float | None) -> None:
-    """Jobs and init containers do; what serves and sidecars do not."""
+    """Long-running containers and sidecars keep running."""
     pod = make_pod(restartPolicy=restart, initContainers=[INIT, {**INIT, "name": "side", "restartPolicy": "Always"}])
     assert lifetime_s(pod, container, 2.0) == expected
 

@@ -1,4 +1,4 @@
-"""A node whose usage is known."""
+"""Fixed usage figures for a node, a pod and a container."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who may ask the kubelet's API what: subresources of the Node, as upstream's roles grant them."""
+"""Tests for authorizing kubelet API requests by Node subresource, as upstream's roles grant them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ STRANGER = {"subject": ((("commonName", "jane"),),)}
 
 
 class Api:
-    """Knows one token, whose user may read `granted`."""
+    """A fake API server that knows one token, whose user may read the `granted` subresources."""
 
     def __init__(self, *granted: str, away: bool = False) -> None:
         self.granted = granted

@@ -1,4 +1,4 @@
-"""The agent's flags, in the words of upstream's configuration."""
+"""Tests for reporting the kubelet's flags in upstream's configuration format."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which pods a node's API knows."""
+"""Tests for which pods the kubelet API can find."""
 
 from __future__ import annotations
 

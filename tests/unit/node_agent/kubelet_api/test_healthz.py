@@ -1,4 +1,4 @@
-"""Whether the agent works, and what is counted of that."""
+"""Tests for the kubelet's health checks and their metrics."""
 
 import asyncio
 

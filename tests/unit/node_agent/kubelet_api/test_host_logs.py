@@ -1,4 +1,4 @@
-"""What of the node's /var/log is served, and what only looks as if it were there."""
+"""Tests for serving files under the node's /var/log, and rejecting paths that lead elsewhere."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What an agent counts of its pods, as `/metrics` tells it."""
+"""Tests for the kubelet's pod metrics at `/metrics`."""
 
 import asyncio
 
@@ -10,7 +10,7 @@ from tests.unit.node_agent.node_world import NODE, World, make_pod, play
 
 
 def samples(world: World, name: str) -> dict[str, float]:
-    """Values by what follows the name."""
+    """Return the values of samples that start with `name`, keyed by the rest of their name and labels."""
     assert world.agent is not None
     lines = text(metrics.work(world.agent.context.metrics)).decode().splitlines()
     pairs = [line.removeprefix(name).rpartition(" ") for line in lines if line.startswith(name)]

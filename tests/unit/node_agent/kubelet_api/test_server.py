@@ -1,4 +1,4 @@
-"""Who reaches a node's API, and by which certificate."""
+"""Tests for access to the kubelet API and the certificates involved."""
 
 from __future__ import annotations
 

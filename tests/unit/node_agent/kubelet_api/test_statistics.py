@@ -1,4 +1,4 @@
-"""Rates from counters."""
+"""Tests for computing rates from counters."""
 
 from argosy.node_agent.kubelet_api.statistics import rates
 

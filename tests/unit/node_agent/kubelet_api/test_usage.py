@@ -1,4 +1,4 @@
-"""The traffic of a pod's network, as the kernel tells it."""
+"""Tests for reading a pod's network traffic counters from the kernel."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pods' control groups, on v1 and v2 machines alike."""
+"""Tests for pod cgroups on cgroup v1 and v2."""
 
 import contextlib
 import os
@@ -69,7 +69,7 @@ def test_best_effort_pods_get_what_the_others_leave(tmp_path: Path) -> None:
 @pytest.mark.root
 @needs_root
 def test_leftover_processes_in_a_pod_cgroup_are_killed() -> None:
-    """As a `crun create` that a busy machine left behind, in a group below the pod's."""
+    """A busy machine can leave a `crun create` process behind in a child of the pod's cgroup."""
     root = f"/argosy-kill-test-{os.getpid()}"
     groups = NodeCgroups(root)
     groups.make("u", "BestEffort", PodLimits(2, 0, 0))

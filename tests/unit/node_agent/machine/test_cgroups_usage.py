@@ -1,4 +1,4 @@
-"""What a node uses as a whole: control groups of both versions."""
+"""Tests for reading a node's total usage from cgroup v1 and v2."""
 
 from pathlib import Path
 

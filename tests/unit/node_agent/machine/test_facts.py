@@ -1,4 +1,4 @@
-"""What a machine has left."""
+"""Tests for measuring a machine's available resources."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A pod's folders and termination messages on a node."""
+"""Tests for a pod's directories and termination messages on a node."""
 
 import os
 from pathlib import Path
@@ -92,7 +92,7 @@ def test_everybody_may_read_the_hosts_file_whatever_the_umask(tmp_path: Path) ->
 
 
 def test_empty_resolv_conf_setting_gives_only_localhost(tmp_path: Path) -> None:
-    """For a configuration without anything in it, containerd copies the node's /etc/resolv.conf."""
+    """Given an empty DNS configuration, containerd would copy the node's /etc/resolv.conf."""
     files = NodeFiles(str(tmp_path / "root"), str(tmp_path / "logs"), "cluster.local", "")
     assert files.node_dns().servers == ("127.0.0.1",)
 
@@ -109,6 +109,6 @@ def test_a_static_pod_that_comes_back_keeps_its_logs(tmp_path: Path) -> None:
 
 
 def test_a_resolver_file_that_is_missing_is_named_and_not_taken_for_an_empty_one(tmp_path: Path) -> None:
-    """As the kubelet, which makes no sandbox then."""
+    """Upstream's kubelet also creates no sandbox in this case."""
     with pytest.raises(ConfigError, match=r"resolv\.conf: No such file or directory; create that file on the node"):
         NodeFiles(str(tmp_path), str(tmp_path), "cluster.local", str(tmp_path / "resolv.conf")).node_dns()

@@ -1,4 +1,4 @@
-"""Control groups of both versions, read as the kernel writes them."""
+"""Tests for parsing cgroup v1 and v2 usage files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A machine's layout, read from a /sys that the test lays out."""
+"""Tests for reading a machine's topology from a fake /sys."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which of the node's ids a pod's user namespace gets."""
+"""Tests for allocating host ID ranges to pod user namespaces."""
 
 import json
 from pathlib import Path
@@ -16,7 +16,7 @@ UNIT = 65536
 
 
 def of(root: Path, uid: str, length: int = UNIT) -> IdRange:
-    """By a new agent each time."""
+    """Return a pod's ID range from a new allocator, as after a kubelet restart."""
     (root / "pods" / uid).mkdir(parents=True, exist_ok=True)
     return IdRanges(str(root / "pods"), length, str(root)).of(uid)
 

@@ -1,4 +1,4 @@
-"""Where log collectors find containers' logs."""
+"""Tests for the symlinks through which log collectors find container logs."""
 
 import os
 from pathlib import Path

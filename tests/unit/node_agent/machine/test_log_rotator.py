@@ -1,4 +1,4 @@
-"""Containers' logs are rotated, and no line is lost."""
+"""Tests that container logs are rotated without losing lines."""
 
 import gzip
 import os
@@ -12,7 +12,7 @@ from tests.unit.small_disk import fill, small_disk
 
 
 class Writer:
-    """A runtime that writes one container's log; `trouble` is what its next reopenings do."""
+    """A fake runtime that writes one container's log. `trouble` lists how its next reopen calls fail."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -35,7 +35,7 @@ class Writer:
             raise RuntimeFailure(trouble, TIMEOUT)
 
     def kept(self) -> list[str]:
-        """All lines that are on disk, the oldest first."""
+        """Return all lines on disk, oldest first."""
         old = sorted(self.path.parent.glob("0.log.*"), key=lambda path: int(path.name.split(".")[2]))
         texts = [gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes() for path in old]
         return b"".join([*texts, self.path.read_bytes()]).decode().split()
@@ -75,7 +75,7 @@ async def test_logs_rotate_and_the_oldest_go(*, tmp_path: Path) -> None:
 
 @scene(real_time)
 async def test_no_line_is_lost_when_the_runtime_fails_to_reopen_the_log(*, tmp_path: Path) -> None:
-    """As upstream, the file gets its name back; a new one that the runtime began all the same stays."""
+    """As upstream, the file is renamed back, but a new file that the runtime opened anyway is kept."""
     keeper, writer = LogRotator(10, 9), Writer(tmp_path / "0.log")
     writer.trouble = ["refused", "late", "refused"]
     writer.write("the-first-line")

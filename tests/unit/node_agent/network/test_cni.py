@@ -1,4 +1,4 @@
-"""The node's CNI configuration, and the addresses that it gives."""
+"""Tests for the node's CNI configuration and the addresses it assigns."""
 
 import json
 import os

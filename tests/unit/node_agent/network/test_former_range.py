@@ -1,4 +1,4 @@
-"""A node that comes back with other ranges keeps nothing of the former ones."""
+"""Tests that a node restarted with new pod CIDRs keeps no state from the old ones."""
 
 from __future__ import annotations
 

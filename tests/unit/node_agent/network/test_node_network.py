@@ -1,4 +1,4 @@
-"""A node's pod network follows the link that the node is on."""
+"""Tests that a node's pod network adapts to the node's network interface."""
 
 import json
 from dataclasses import replace
@@ -19,7 +19,7 @@ def config_in(folder):
 
 
 def test_other_users_cannot_lock_the_leases(tmp_path) -> None:
-    """Older plug-ins make their lock file readable by all, and whoever holds it keeps every pod from starting."""
+    """Older plugins make their lock file world-readable, and whoever locks it blocks every pod from starting."""
     (tmp_path / "leases").mkdir(0o755)
     CniNetwork(config_in(tmp_path)).configure(["10.244.1.0/24"])
     assert (tmp_path / "leases").stat().st_mode & 0o777 == 0o700

@@ -1,4 +1,4 @@
-"""Whom a node keeps routes to."""
+"""Tests for which other nodes a node keeps routes to."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from tests.sim import virtual
 
 class Planned(PodRoutes):
     async def run(self, failed: Callable[[str], None] = lambda _: None, *, looks_after: bool = True) -> None:
-        """Nothing reaches the kernel."""
+        """Do nothing, so that no route reaches the kernel."""
 
 
 def test_hollow_nodes_get_no_routes() -> None:
-    """Each would have all routes looked at again, on every real node."""
+    """Otherwise each hollow node would trigger a route resync on every real node."""
 
     async def main() -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), 1)

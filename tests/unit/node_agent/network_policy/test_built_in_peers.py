@@ -1,4 +1,4 @@
-"""Policies that name DNS and the ingress as charts do, though no pod serves them; and what they must not open."""
+"""Tests that policies selecting DNS or ingress pods match the built-in services, and allow nothing more."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ DNS_PEER = {
 
 
 def world(dns_port: int = 53) -> PolicyCompiler:
-    """A pod at 10.244.0.2, DNS and the ingress at 10.77.2.1, which is also the API server's address."""
+    """Build a compiler with a pod at 10.244.0.2, and DNS, the ingress and the API server at 10.77.2.1."""
     result = PolicyCompiler("n1")
     result.set_namespace("s", {"kubernetes.io/metadata.name": "s"})
     result.set_namespace("kube-system", KUBE_SYSTEM)
@@ -45,14 +45,14 @@ def opened(found: PolicyCompiler, spec: JsonObject, direction: str = "from") -> 
 
 
 def egress(found: PolicyCompiler, *rules: JsonObject) -> set[tuple[str, int]]:
-    """Which of what is at 10.77.2.1 a pod reaches."""
+    """Return the protocols and ports at 10.77.2.1 that the pod may reach."""
     chain = opened(found, {"podSelector": {}, "policyTypes": ["Egress"], "egress": list(rules)})
     asked = [(protocol, port) for protocol in ("UDP", "TCP") for port in (53, 80, 443, 5353, 6443, 10053)]
     return {item for item in asked if lets(chain, "10.77.2.1", *item)}
 
 
 def ingress(found: PolicyCompiler, *peers: JsonObject) -> set[str]:
-    """Who of the control plane reaches port 8080 of a pod."""
+    """Return the control plane addresses that may reach the pod's port 8080."""
     rule = {"from": list(peers), "ports": [{"port": 8080}]}
     chain = opened(found, {"podSelector": {}, "ingress": [rule]}, "to")
     assert not lets(chain, "10.77.4.1", "TCP", 8081)
@@ -60,7 +60,7 @@ def ingress(found: PolicyCompiler, *peers: JsonObject) -> set[str]:
 
 
 def lets(chain: Chain, address: str, protocol: str, port: int) -> bool:
-    """Nobody here is a pod, so sets of pods hold none of them."""
+    """Return whether a chain allows a packet. Pod sets never match, because no address here is a pod's."""
     return any(
         (match.peer is None or (isinstance(match.peer, Block) and _is_in(match.peer, address)))
         and match.named is None

@@ -1,4 +1,4 @@
-"""The pure part of network policies, against a dumb model of who may talk to whom; and the kernel's own reading."""
+"""Tests that compare compiled NetworkPolicy rules with a simple reference model."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def policy(space: str, number: int, spec: JsonObject) -> JsonObject:
 
 
 class Model:
-    """The definition, word for word and slow: every question is asked of the objects themselves."""
+    """A slow, literal model of NetworkPolicy semantics that works directly on the objects."""
 
     def __init__(self, pods: dict, namespaces: dict, policies: dict) -> None:
         self.pods, self.namespaces, self.policies = pods, namespaces, policies
@@ -153,7 +153,7 @@ class Model:
 
 
 def passes(wanted: DesiredRules, chain: Chain, other: str, target: str, packet: tuple[str, int]) -> bool:
-    """As the kernel goes through the rules of a chain."""
+    """Return whether a chain allows a packet, evaluating its rules as the kernel would."""
     for match in chain:
         if isinstance(match.peer, Block):
             networks = [ipaddress.ip_network(text) for text in match.peer.excepted]

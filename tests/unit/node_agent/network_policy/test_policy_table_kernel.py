@@ -1,4 +1,4 @@
-"""The table of network policies in a real kernel: every kind of rule is taken, changed and removed again."""
+"""Tests that a real kernel accepts, updates and removes every kind of NetworkPolicy rule."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A node has its certificates issued, and anew in time, by the key it has."""
+"""Tests that a node requests and renews its certificates with its existing key."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ AUTHORITY = pki.Authority.create("test", real_host())
 
 
 class Cluster:
-    """The requests resource of an API server whose controller signs at once."""
+    """A fake CSR API that signs every request immediately."""
 
     def __init__(self) -> None:
         self.made: list[dict] = []
@@ -72,7 +72,7 @@ def settings(folder: Path) -> Config:
 
 
 async def run(folder: Path, cluster: Cluster, done: object, *, registered: bool = True) -> None:
-    """Keep certificates until `done()`."""
+    """Run certificate management until `done` returns true."""
     event = asyncio.Event()
     if registered:
         event.set()

@@ -1,4 +1,4 @@
-"""A spot notice drains the node, in virtual time."""
+"""Tests that a spot interruption notice drains the node, in virtual time."""
 
 from argosy.lookup.instance_metadata import MetadataError
 from argosy.node_agent.node.interruption import Interruption

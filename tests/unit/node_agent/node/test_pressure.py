@@ -1,4 +1,4 @@
-"""What a shortage is, and which pods a node refuses for it."""
+"""Tests for detecting node pressure and rejecting pods because of it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The Node object and its lease, as an agent keeps them."""
+"""Tests for how the kubelet maintains its Node object and Lease."""
 
 import asyncio
 
@@ -73,7 +73,7 @@ async def test_existing_lease_gets_the_node_as_owner(world: World) -> None:
 
 @scene(play)
 async def test_a_lease_is_not_made_while_its_node_is_gone(world: World) -> None:
-    """It would have no owner, and stay for ever."""
+    """Such a Lease would have no owner and never be deleted."""
     await world.until(lambda: world.api.one("leases", f"kube-node-lease/{NODE}"))
     world.api.remove("nodes", NODE)
     world.api.remove("leases", f"kube-node-lease/{NODE}")

@@ -1,4 +1,4 @@
-"""Plug-ins on real sockets come, go and are replaced."""
+"""Tests for registering, removing and replacing kubelet plugins on real sockets."""
 
 import asyncio
 import contextlib
@@ -18,7 +18,7 @@ from tests.scene import scene
 
 
 class Node:
-    """A registry, the handler of the type `Known`, and what plug-ins were told."""
+    """A plugin registry and its handler for the type `Known`, recording the statuses sent to plugins."""
 
     def __init__(self, root: str) -> None:
         self.folder = Path(root, "plugins_registry")

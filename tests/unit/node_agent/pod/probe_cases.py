@@ -1,4 +1,4 @@
-"""Whom probes and hooks ask, and a server that gives one answer."""
+"""A target container for probes and hooks, and a server that sends one fixed response."""
 
 import asyncio
 from collections.abc import Awaitable, Callable

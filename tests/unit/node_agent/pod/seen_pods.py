@@ -1,4 +1,4 @@
-"""What a runtime shows of a pod, made up."""
+"""Builders for a pod's state as the container runtime reports it."""
 
 from argosy.node_agent.pod.actions import container_hash
 from argosy.node_agent.pod.status.pod_status import Inputs

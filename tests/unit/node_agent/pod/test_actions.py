@@ -1,4 +1,4 @@
-"""What is to be done for a pod, by what the runtime shows."""
+"""Tests for computing a pod's next actions from runtime state."""
 
 from argosy.node_agent.pod.actions import ContainerHealth, compute_actions
 from argosy.node_agent.runtime.interface import Sandbox, State

@@ -1,4 +1,4 @@
-"""What a node refuses although the scheduler chose it."""
+"""Tests for pods that the kubelet rejects although the scheduler chose its node."""
 
 import pytest
 

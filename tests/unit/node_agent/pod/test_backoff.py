@@ -1,4 +1,4 @@
-"""A delay that doubles with each failure."""
+"""Tests for exponential backoff."""
 
 from argosy.node_agent.pod.backoff import Backoff, text
 

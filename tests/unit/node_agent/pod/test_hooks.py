@@ -1,4 +1,4 @@
-"""Lifecycle hooks: when they run, whom they ask, and what comes of their failure."""
+"""Tests for lifecycle hooks: when they run, their requests, and the effect of failures."""
 
 import asyncio
 
@@ -33,7 +33,7 @@ def test_ports_are_found_by_name() -> None:
     ],
 )
 def test_paths_are_sent_encoded(path: str, sent: str) -> None:
-    """As Go's `url.Parse` and `String` make them of a probe's path (upstream `formatURL`)."""
+    """The encoding matches Go's `url.Parse` and `String`, as upstream's `formatURL` uses them."""
     assert url_of({"path": path}, 80, "10.0.0.1") == f"http://10.0.0.1:80{sent}"
 
 
@@ -94,7 +94,7 @@ async def test_a_failed_hooks_event_has_neither_its_command_nor_its_output(world
 
 @scene(play)
 async def test_https_hook_falls_back_to_http(world: World) -> None:
-    """As upstream, which took https for http before 1.25 and tells of it by an event."""
+    """Upstream ignored the HTTPS scheme before 1.25, so it falls back too and reports an Event."""
     asked: list[str] = []
 
     async def handler(request: Request) -> Response:

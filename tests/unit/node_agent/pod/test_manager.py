@@ -1,4 +1,4 @@
-"""What nobody owns is cleared, and nothing else."""
+"""Tests that the kubelet cleans up orphaned pod resources and nothing else."""
 
 import asyncio
 
@@ -9,7 +9,7 @@ from tests.unit.node_agent.node_world import World, make_pod, play
 
 @scene(play)
 async def test_stale_pod_list_does_not_clean_up_a_starting_pod(world: World) -> None:
-    """The agent ended before the sandbox was there; the next one's first list does not know the pod yet."""
+    """The kubelet stopped before the sandbox existed, and its first list after restarting lacks the pod."""
     world.api.put("pods", make_pod())
     await world.running("default/web")
     uid = meta.uid(world.pod("default/web") or {})

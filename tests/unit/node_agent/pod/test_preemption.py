@@ -1,4 +1,4 @@
-"""Who makes room for a critical pod that no scheduler has made room for."""
+"""Tests for which pods the kubelet preempts to admit a critical pod."""
 
 import asyncio
 

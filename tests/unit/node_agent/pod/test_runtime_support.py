@@ -1,4 +1,4 @@
-"""Pods that need a newer runtime: they get what they ask for, or do not run."""
+"""Tests that pods needing newer runtime features either get them or do not run."""
 
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri_convert import container_config_message, sandbox_config_message

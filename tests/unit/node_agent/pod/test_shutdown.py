@@ -1,4 +1,4 @@
-"""An orderly stop of a node: its pods end in time, in order, and what becomes of them."""
+"""Tests for graceful node shutdown: the timing, order and final status of pods."""
 
 import asyncio
 from dataclasses import replace
@@ -36,7 +36,7 @@ async def restart(world: World) -> None:
 
 
 async def shut_down(world: World) -> float:
-    """Seconds that it took."""
+    """Shut the node down and return how many seconds it took."""
     assert world.agent is not None
     loop = asyncio.get_running_loop()
     begun_s = loop.time()
@@ -80,7 +80,7 @@ async def test_pods_are_killed_within_the_shutdown_grace_period(world: World) ->
 
 @scene(play)
 async def test_pods_run_again_after_a_whole_cluster_stop(world: World) -> None:
-    """As after a machine's reboot: nobody could run them meanwhile, and one without a controller would be lost."""
+    """No other node could run them meanwhile, and a pod without a controller would be lost."""
     world.api.put("pods", make_pod("bare"))
     world.api.put("pods", owned(make_pod("web"), "ReplicaSet"))
     world.api.put("pods", owned(make_pod("task", restartPolicy="Never"), "Job"))
@@ -100,7 +100,7 @@ async def test_pods_run_again_after_a_whole_cluster_stop(world: World) -> None:
 
 
 def terminated(world: World, name: str) -> None:
-    """As upstream's `nodeshutdown_manager.go` leaves a pod."""
+    """Assert that a pod has the status that upstream's `nodeshutdown_manager.go` gives it."""
     status = world.status(f"default/{name}")
     assert (status["phase"], status["reason"], status["message"]) == ("Failed", "Terminated", MESSAGE)
     found = conditions.get(world.pod(f"default/{name}") or {}, "DisruptionTarget") or {}
@@ -138,7 +138,7 @@ async def test_without_a_grace_period_nothing_is_waited_for(world: World) -> Non
 
 
 def times(agent: NodeAgent) -> list[float]:
-    """Start and end, as /metrics has them."""
+    """Return the shutdown's start and end times from the kubelet's metrics."""
     lines = [line for family in work(agent.machine.metrics) for line in family]
     return [float(line.split()[1]) for line in lines if line.startswith("kubelet_graceful_shutdown_")]
 

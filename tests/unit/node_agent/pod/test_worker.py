@@ -1,4 +1,4 @@
-"""A pod's life on a node, from binding to the object's end, as the API server sees it."""
+"""Tests for a pod's lifecycle on a node, from binding to deletion, as seen through the API."""
 
 import asyncio
 
@@ -234,14 +234,14 @@ async def test_a_missing_config_map_holds_the_container_until_it_is_there(world:
 
 
 def hungry(name: str, **more: object) -> JsonObject:
-    """Two do not fit on the node."""
+    """Build a pod so large that two do not fit on the node."""
     resources = {"requests": {"cpu": "3"}}
     return make_pod(name, containers=[{"name": "main", "image": "busybox:1", "resources": resources}], **more)
 
 
 @scene(play)
 async def test_force_deleted_pods_resources_do_not_block_admission(world: World) -> None:
-    """The scheduler counts objects: it sends the next one as soon as the last one's is gone."""
+    """The scheduler counts API objects, so it binds the next pod as soon as the previous object is gone."""
     world.api.put("pods", hungry("first", annotations={"fake.argosy.dev/stop-after-s": "20"}))
     await world.running("default/first")
     await world.delete("first", grace_s=0)

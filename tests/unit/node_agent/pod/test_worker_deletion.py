@@ -1,4 +1,4 @@
-"""How long the containers of a deleted pod may go on."""
+"""Tests for the grace period of a deleted pod's containers."""
 
 import asyncio
 
@@ -9,7 +9,7 @@ from tests.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, play
 
 STUBBORN = {"fake.argosy.dev/stop-after-s": "1000"}
-"""SIGTERM does not end it."""
+"""Annotations that make a fake container ignore SIGTERM."""
 
 
 async def nothing_runs(world: World, within_s: float) -> None:
@@ -56,7 +56,7 @@ async def test_a_forced_pod_that_a_finalizer_holds_ends_at_once(world: World) ->
 
 @scene(play)
 async def test_deletion_missed_by_the_watch_keeps_the_grace_period(world: World) -> None:
-    """While the watch is away, as upstream: nobody said that it has to hurry."""
+    """As upstream, a pod that vanishes without a new grace period keeps the one in its spec."""
     world.api.put("pods", make_pod(annotations=STUBBORN, terminationGracePeriodSeconds=20))
     await world.running("default/web")
     world.api.remove("pods", "default/web")
@@ -70,7 +70,7 @@ async def test_deletion_missed_by_the_watch_keeps_the_grace_period(world: World)
 async def test_kubelets_own_final_delete_does_not_kill_the_pod_twice(
     world: World, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """That its object has no time left now is the agent's own doing, though it hears of that before the answer."""
+    """The kubelet's own delete sets the grace period to zero, and its watch may see that before the response."""
     pod = make_pod()
     pod["metadata"]["finalizers"] = ["example.com/hold"]
     world.api.put("pods", pod)

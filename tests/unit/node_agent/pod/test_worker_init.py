@@ -1,4 +1,4 @@
-"""Init containers and sidecars keep their order, and the pod its phase, whatever befalls runtime, agent or node."""
+"""Tests that init container order and pod phase survive failures of the runtime, kubelet or node."""
 
 import asyncio
 
@@ -16,7 +16,7 @@ PROBED = {**SIDECAR, "startupProbe": {"exec": {"command": ["x"]}, "periodSeconds
 
 
 def notes(**values: str) -> JsonObject:
-    """`init` takes five seconds."""
+    """Build annotations for the fake runtime. By default, `init` runs for five seconds."""
     return {f"fake.argosy.dev/{name}": value for name, value in {"exit-after-s.init": "5", **values}.items()}
 
 
@@ -83,7 +83,7 @@ async def test_an_init_container_that_was_created_and_not_started_is_started(wor
 @pytest.mark.parametrize("told", ["running", "waiting", "terminated"])
 @scene(play)
 async def test_removed_init_container_counts_as_completed_once_others_run(world: World, *, told: str) -> None:
-    """Somebody cleared dead containers away, and the API server last heard `told` of this one."""
+    """Dead containers were removed externally, and the API server last saw this one in the state `told`."""
     world.api.put("pods", make_pod(initContainers=[INIT], restartPolicy="Never", annotations=notes()))
     await world.running(WEB)
     await world.stop()

@@ -1,4 +1,4 @@
-"""Pods that go while they start, and what the runtime is left to finish."""
+"""Tests for pods that are deleted while they start."""
 
 import asyncio
 
@@ -12,7 +12,7 @@ from tests.unit.node_agent.node_world import World, make_pod, play
 @pytest.mark.parametrize("after_s", [0.05, 0.105, 0.13])
 @scene(play)
 async def test_deleting_a_starting_pod_does_not_cancel_runtime_calls(world: World, *, after_s: float) -> None:
-    """While its sandbox is made, its container created, or started: nothing is cut off, everything is cleared."""
+    """Sandbox creation, container creation and container start all complete, and are then cleaned up."""
     world.api.put("pods", make_pod(annotations={"fake.argosy.dev/stop-after-s": "1"}))
     await asyncio.sleep(after_s)
     await world.delete("web")
@@ -33,7 +33,7 @@ async def test_deleting_a_starting_pod_does_not_cancel_runtime_calls(world: Worl
 async def test_containers_of_a_pod_deleted_during_start_are_all_terminated(
     world: World, *, after_s: float, exit_codes: tuple[int, int]
 ) -> None:
-    """What was created is started and gets its SIGTERM; what never was has upstream's `ContainerStatusUnknown`."""
+    """A created container is started and gets SIGTERM. One never created gets `ContainerStatusUnknown`."""
     pod = make_pod(containers=[{"name": name, "image": "busybox:1"} for name in ("main", "second")])
     pod["metadata"]["finalizers"] = ["example.com/hold"]
     world.api.put("pods", pod)

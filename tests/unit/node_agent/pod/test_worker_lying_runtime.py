@@ -1,4 +1,4 @@
-"""A runtime that says what is not so: its pods are tried again, at a pace that harms nobody."""
+"""Tests that pods are retried at a safe rate when the runtime reports wrong state."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -15,7 +15,7 @@ Lie = Callable[[Callable[..., Awaitable[Any]]], Callable[..., Awaitable[Any]]]
 
 
 def changed(**lies: object) -> Lie:
-    """Each answer says these instead."""
+    """Return a wrapper that overrides these fields in every result of a runtime call."""
 
     def wrap(real: Callable[..., Awaitable[Any]]) -> Callable[..., Awaitable[Any]]:
         async def call(*arguments: object) -> Any:
@@ -49,7 +49,7 @@ LIES: dict[str, dict[str, Lie]] = {
 
 
 async def made(world: World) -> int:
-    """Sandboxes and containers in a minute."""
+    """Return how many sandboxes and containers are created in the next minute."""
     runtime, count = world.runtime, world.runtime._count
     await asyncio.sleep(60)
     return runtime._count - count

@@ -1,4 +1,4 @@
-"""`RestartAllContainers`: one container's exit begins the whole pod anew, in the same sandbox (KEP-5532)."""
+"""Tests for `RestartAllContainers` (KEP-5532), where one container's exit restarts the pod in the same sandbox."""
 
 import asyncio
 
@@ -14,7 +14,9 @@ SOURCE = {"restartPolicy": "Never", "restartPolicyRules": [RULE]}
 
 
 def ruled(**more: object) -> JsonObject:
-    """`main` may begin all anew; `helper` runs, `done` has ended, and neither starts again by itself."""
+    """Build a pod whose `main` has the restart rule. `helper` keeps running, `done` exits, and neither restarts
+    alone.
+    """
     helper, done = ({"name": name, "image": "busybox:1"} for name in ("helper", "done"))
     containers = [{"name": "main", "image": "busybox:1", **SOURCE}, helper, done]
     inits = [{"name": "init", "image": "busybox:1"}]

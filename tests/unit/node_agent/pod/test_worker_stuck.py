@@ -1,4 +1,4 @@
-"""What cannot be ended, removed or asked holds up no pod."""
+"""Tests that runtime calls that hang or fail do not block pods."""
 
 import asyncio
 

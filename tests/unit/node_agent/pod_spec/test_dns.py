@@ -1,4 +1,4 @@
-"""What resolv.conf, hosts and hostname say."""
+"""Tests for a pod's resolv.conf, hosts file and hostname."""
 
 from argosy.node_agent.pod_spec import dns
 from argosy.node_agent.runtime.interface import Dns
@@ -33,7 +33,7 @@ def test_search_domains_are_truncated_to_resolver_limits() -> None:
 
 
 def test_exceeding_resolver_limits_gives_upstreams_warnings() -> None:
-    """The words are upstream's (pkg/kubelet/network/dns/dns.go)."""
+    """The messages come from upstream's pkg/kubelet/network/dns/dns.go."""
     node = Dns(("9.9.9.9",), tuple(f"d{number}.example" for number in range(30)))
     found, omitted = dns.pod_dns(make_pod(), node, ("10.96.0.10",), "cluster.local")
     assert len(found.searches) == 32 and found.searches[-1] == "d28.example"

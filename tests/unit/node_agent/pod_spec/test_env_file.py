@@ -1,4 +1,4 @@
-"""Variables from files that containers wrote."""
+"""Tests for environment variables read from files that containers wrote."""
 
 import asyncio
 
@@ -22,7 +22,7 @@ ONE='2'
     ("key", "value"), [("ONE", "1"), ("EMPTY", ""), ("LINES", 'a = "b"\n$(C)\\n'), ("ABSENT", None)]
 )
 def test_variables_from_files(key: str, value: str | None) -> None:
-    """Upstream's `ParseEnv`; it is what the file says, without $(NAME)."""
+    """As in upstream's `ParseEnv`, values are literal and $(NAME) is not expanded."""
     assert read_variable(FILE, key) == value
     reference = {"volumeName": "v", "path": "x", "key": key, "optional": True}
     container = {"name": "main", "env": [{"name": "A", "valueFrom": {"fileKeyRef": reference}}]}

@@ -1,4 +1,4 @@
-"""A container's environment, from everywhere it may come from."""
+"""Tests for building a container's environment from all its sources."""
 
 import asyncio
 import base64

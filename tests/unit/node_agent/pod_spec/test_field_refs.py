@@ -1,4 +1,4 @@
-"""Fields of a pod as text."""
+"""Tests for resolving downward API field references."""
 
 import pytest
 

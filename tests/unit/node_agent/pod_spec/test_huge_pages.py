@@ -1,4 +1,4 @@
-"""What containers, pods and volumes get of huge pages, and what a node offers beside them."""
+"""Tests for huge pages in containers, pods, volumes and node allocatable resources."""
 
 from __future__ import annotations
 

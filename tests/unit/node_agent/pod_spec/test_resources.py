@@ -1,4 +1,4 @@
-"""From requests and limits to cgroup values and OOM scores."""
+"""Tests for converting requests and limits to cgroup values and OOM scores."""
 
 from argosy.node_agent.pod_spec import resources
 from argosy.node_agent.pod_spec.field_refs import resource_value

@@ -1,4 +1,4 @@
-"""Security contexts, as the runtime takes them."""
+"""Tests for converting security contexts to runtime settings."""
 
 import pytest
 
@@ -70,7 +70,7 @@ def test_security_contexts() -> None:
 
 
 def test_selinux_labels_are_handed_to_the_runtime() -> None:
-    """Without SELinux it takes no notice of them, and charts that name them still run."""
+    """A runtime without SELinux ignores them, so charts that set them still run."""
     own = {"name": "own", "securityContext": {"seLinuxOptions": {"type": "spc_t"}}}
     other = {"name": "other"}
     pod = make_pod(containers=[own, other], securityContext={"seLinuxOptions": {"level": "s0:c0,c1"}})
@@ -118,7 +118,7 @@ def test_powercap_is_masked() -> None:
 
 
 def test_a_seccomp_profile_of_the_node_needs_a_name() -> None:
-    """An empty one passes the API server."""
+    """The API server accepts an empty name."""
     pod = make_pod(securityContext={"seccompProfile": {"type": "Localhost", "localhostProfile": ""}})
     with pytest.raises(ConfigError, match="localhostProfile must be set if seccompProfile type is Localhost"):
         container_security(pod, {"name": "main"}, Image("i", (), (), 1))

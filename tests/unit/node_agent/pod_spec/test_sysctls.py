@@ -1,4 +1,4 @@
-"""Which kernel settings a pod may have."""
+"""Tests for which sysctls a pod may set."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""A node, its pods and a client outside of it, as network namespaces, for rules that the kernel must follow."""
+"""Network namespaces for a node, its pods and an external client, to test proxy rules in a real kernel."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ NODE_IP = "172.31.0.10"
 CLIENT_IP = "172.31.0.20"
 BRIDGE_IP = "10.244.1.1"
 SOON_S = 1.0
-"""After so long without an answer there is none."""
+"""How long to wait before concluding that there is no response."""
 PATIENCE_S = 20.0
-"""For an answer that has to come, on a machine that is busy."""
+"""How long to wait for an expected response on a busy machine."""
 _libc = ctypes.CDLL(None, use_errno=True)
 CLONE_NEWNET = 0x40000000
 
@@ -31,7 +31,7 @@ def ip(*arguments: str) -> None:
 
 
 def inside(namespace: str, function: Callable[[], T]) -> T:
-    """Run in a thread that lives in the namespace; sockets made there stay there."""
+    """Call `function` in a thread inside the network namespace. Sockets it creates stay there."""
     result: list[T] = []
     failure: list[BaseException] = []
 
@@ -93,7 +93,7 @@ class Lan:
         return namespace
 
     def pod(self, address: str) -> str:
-        """A namespace with that address; gives its name."""
+        """Create a pod namespace with this address and return its name."""
         last = address.rsplit(".", 1)[1]
         namespace = self.add(f"p{last}")
         ip("-n", self.node, "link", "add", f"veth{last}", "type", "veth", "peer", "name", "eth0", "netns", namespace)
@@ -105,7 +105,7 @@ class Lan:
         return namespace
 
     def serve(self, namespace: str, address: str, port: int) -> None:
-        """A TCP and a UDP server that say their address and their peer's."""
+        """Start TCP and UDP servers that reply with their own address and the peer's."""
         family = socket.AF_INET6 if ":" in address else socket.AF_INET
         tcp = inside(namespace, lambda: socket.create_server((address, port), family=family, backlog=64))
         udp = inside(namespace, lambda: socket.socket(family, socket.SOCK_DGRAM))
@@ -135,7 +135,9 @@ class Lan:
             threading.Thread(target=body, daemon=True).start()
 
     def ask(self, namespace: str, address: str, port: int, timeout_s: float = PATIENCE_S) -> tuple[str, str]:
-        """(who answered, whom it saw). Raises OSError (ConnectionRefusedError, TimeoutError)."""
+        """Connect over TCP, and return the server's address and the client address it saw. Raise OSError on
+        failure.
+        """
 
         def body() -> tuple[str, str]:
             with socket.create_connection((address, port), timeout=timeout_s) as connection:
@@ -145,7 +147,7 @@ class Lan:
         return inside(namespace, body)
 
     def datagram(self, namespace: str, port: int) -> socket.socket:
-        """A bound UDP socket there: one client port, hence one flow."""
+        """Return a UDP socket bound to a fixed port in the namespace, so that its packets form one flow."""
 
         def body() -> socket.socket:
             sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -157,7 +159,7 @@ class Lan:
         return self._sockets[-1]
 
     def run(self, *arguments: str) -> str:
-        """A command in the node's network."""
+        """Run a command in the node's network namespace and return its output."""
         done = subprocess.run([*self.enter, *arguments], check=True, capture_output=True, text=True)
         return done.stdout
 

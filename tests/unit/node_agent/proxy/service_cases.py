@@ -1,4 +1,4 @@
-"""Services with any endpoints, as a node sees them."""
+"""Builders for Service ports with arbitrary endpoints, as the proxy sees them."""
 
 from __future__ import annotations
 

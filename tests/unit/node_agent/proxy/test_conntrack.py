@@ -1,4 +1,4 @@
-"""Which flows are forgotten when a service changes."""
+"""Tests for which conntrack entries are deleted when a Service changes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rules against a dumb model: which endpoints can a packet reach, by walking the chains as the kernel would."""
+"""Tests that walk the generated iptables chains as the kernel would and compare the result with a simple model."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.unit.node_agent.proxy.service_cases import BALANCER, EXTERNAL, NODE, 
 NODE_IP = "172.31.0.10"
 POD, OUTSIDE = "10.244.3.3", "198.51.100.1"
 FAR_POD = "10.244.9.9"
-"""On another node: its packets come here unmasked."""
+"""A pod on another node, whose packets arrive without masquerading."""
 
 
 @dataclass(frozen=True)
@@ -66,7 +66,7 @@ class Kernel:
         return Verdict("untouched")
 
     def _walk(self, table: str, chain: str, packet: Packet, marked: bool) -> list[tuple[str, bool]]:
-        """All ends: (DNAT target, REJECT or DROP; empty when it fell through, mark set)."""
+        """Return every outcome as (target, marked). The target is a DNAT address, REJECT, DROP, or empty for none."""
         ends: list[tuple[str, bool]] = []
         going = [marked]
         for rule in self.tables[table].get(chain, []):
@@ -123,7 +123,7 @@ def parse(text: str) -> dict[str, dict[str, list[str]]]:
 
 
 def matches(rule: str, packet: Packet) -> tuple[bool | None, dict[str, str]]:
-    """True, False, or None for "perhaps" (random and recent)."""
+    """Return whether a rule matches a packet (None if random or recent decides), and the rule's options."""
     words = shlex.split(rule)
     values: dict[str, str] = {}
     answer: bool | None = True
@@ -192,7 +192,7 @@ services = st.fixed_dictionaries(
 
 
 def model_choice(found: list[dict[str, Any]], *, local: bool) -> set[str]:
-    """Which endpoints a packet may go to, said as simply as can be."""
+    """Return the endpoints that a packet may reach, according to the simple model."""
     mine = [item for item in found if item["local"] or not local]
     ready = {item["last"] for item in mine if item["ready"] is not False}
     if not ready:
@@ -250,7 +250,7 @@ def test_hairpin_is_masqueraded() -> None:
 
 
 def apply(tables: dict[str, dict[str, list[str]]], text: str) -> None:
-    """What `iptables-restore --noflush` does, refusing what the kernel would refuse."""
+    """Simulate `iptables-restore --noflush`, rejecting what the kernel would reject."""
     table: dict[str, list[str]] = {}
     for line in text.splitlines():
         word, _, rest = line.partition(" ")

@@ -1,4 +1,4 @@
-"""Services of IPv6 in a real kernel, in both modes, and what two families side by side must not do to each other."""
+"""Tests for IPv6 and dual-stack Services in a real kernel, in both proxy modes."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def give(namespace: str, device: str, address: str) -> None:
 
 @pytest.fixture
 def pods(lan: Lan) -> list[str]:
-    """Their namespaces; with them all of the LAN has IPv6."""
+    """Enable IPv6 on the test network, create the pods, and return their namespaces."""
     lan.run("sysctl", "net.ipv6.conf.all.forwarding=1", "net.ipv6.icmp.ratelimit=0")
     give(lan.node, "lan", NODE_IP)
     give(lan.node, "br0", BRIDGE_IP)

@@ -1,4 +1,4 @@
-"""The flat maps: changes one by one end where a full sync ends, and one change touches one service."""
+"""Tests that incremental nftables updates equal a full sync and touch only the changed Service."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ NODE = NodeFacts("here", ("10.244.0.0/16",))
 
 
 class Table:
-    """What nft would hold, refusing what it refuses."""
+    """A model of an nftables table that rejects what nft rejects."""
 
     def __init__(self) -> None:
         self.elements: dict[str, dict[str, str]] = {}

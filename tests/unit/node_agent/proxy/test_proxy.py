@@ -1,4 +1,4 @@
-"""The Proxy itself: follows the API, writes only what changed, repairs, and outlives failures."""
+"""Tests that the proxy follows the API, writes only changes, repairs rules and survives failures."""
 
 from __future__ import annotations
 
@@ -273,7 +273,7 @@ async def test_the_health_check_fails_while_rules_cannot_be_written(*, api: Any)
 
 
 def test_draining_endpoints_take_traffic_but_are_not_healthy() -> None:
-    """A load balancer shall look elsewhere while the last endpoint here still answers who comes."""
+    """Load balancers should move away while the last local endpoint still serves remaining traffic."""
     spec = {"clusterIP": "10.96.0.80", "ports": [{"port": 80, "nodePort": 30080}], "externalTrafficPolicy": "Local"}
     conditions = {"ready": False, "serving": True, "terminating": True}
     found = piece("web", "10.244.1.7")

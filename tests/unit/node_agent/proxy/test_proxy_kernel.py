@@ -1,4 +1,4 @@
-"""The rules in a real kernel: connections from the node, from pods and from outside go where the Service says."""
+"""Tests for proxy rules in a real kernel, with connections from the node, from pods and from outside."""
 
 from __future__ import annotations
 
@@ -135,7 +135,7 @@ def test_udp_flows_move_on_when_their_endpoint_goes(lan: Any, kernel: Kernel, po
 
 
 ROUTED_IP = "198.51.100.7"
-"""The client routes it to the node, and the node what is not its own to the client."""
+"""An address that the client routes to the node, and that the node's default route sends back."""
 
 
 def test_an_address_routed_to_the_node_leads_to_pods_or_is_refused(
@@ -197,7 +197,7 @@ def test_service_without_endpoints_refuses_connections(lan: Any, kernel: Kernel,
 
 
 def test_unused_cluster_ips_are_not_routed_out_of_the_cluster(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
-    """Behind the node's default route somebody has addresses of the services' range."""
+    """A host behind the node's default route uses addresses from the Service CIDR."""
     unused = "10.96.0.99"
     for address in (VIP, unused):
         ip("-n", lan.client, "addr", "add", f"{address}/32", "dev", "lo")
@@ -291,7 +291,7 @@ def test_source_ranges_guard_a_load_balancer_address(lan: Any, kernel: Kernel, p
 
 
 def test_local_policy_without_local_endpoints(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
-    """From outside nothing answers; the node itself and pods are served by the others."""
+    """External clients get no response, while the node and its pods reach remote endpoints."""
     kernel.all(ports(PODS, node_name="node-2", externalTrafficPolicy="Local"))
     with pytest.raises(TimeoutError):
         lan.ask(lan.client, NODE_IP, 30080, SOON_S)

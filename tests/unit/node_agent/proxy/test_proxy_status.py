@@ -1,4 +1,4 @@
-"""What the proxy tells of itself: whether it keeps up, and how late its rules are."""
+"""Tests for the proxy's health status and its rule programming latency."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which services and endpoints count on a node."""
+"""Tests for which Services and endpoints apply on a node."""
 
 from __future__ import annotations
 
@@ -40,7 +40,9 @@ RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 
 
 def port_of(*endpoints: Any, annotations: Any = None, mode: str = "VIP", **spec: Any) -> service_ports.ServicePort:
-    """Of a load balancer without node ports; an endpoint is the conditions of one, all with the same address."""
+    """Build the port of a LoadBalancer without node ports. Each endpoint is given by its conditions; all share one
+    IP.
+    """
     service = {
         "metadata": {"name": "web", "namespace": "default", "annotations": annotations},
         "spec": {"type": "LoadBalancer", "clusterIP": VIP, "ports": [{"port": 80}], **spec},
@@ -62,7 +64,7 @@ def test_the_health_check_counts_endpoints_without_node_ports_or_an_address() ->
 
 
 def test_source_ranges_by_annotation_hold_for_our_own_load_balancer() -> None:
-    """A cloud's controller reads the annotation itself; the field goes before it."""
+    """Cloud controllers read the annotation themselves. The spec field takes precedence over it."""
     annotated = {RANGES: " 192.0.2.0/24, 198.51.100.0/24"}
     ours = {**annotated, NODE_ANNOTATION: "here"}
     assert port_of(annotations=ours).source_ranges == ("192.0.2.0/24", "198.51.100.0/24")

@@ -1,4 +1,4 @@
-"""Which metrics the series of a Prometheus become."""
+"""Tests for mapping Prometheus series to metrics."""
 
 from argosy.control_plane.metrics.adapter.custom_metrics import Adapter
 from tests.scene import scene

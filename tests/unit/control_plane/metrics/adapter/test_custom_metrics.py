@@ -1,4 +1,4 @@
-"""Custom and external metrics out of Prometheus: rules, queries, answers, and a Prometheus that lies."""
+"""Tests for custom and external metrics from Prometheus: rules, queries, results and invalid responses."""
 
 import asyncio
 import json
@@ -53,7 +53,7 @@ SERIES = [
 
 
 class FakePrometheus:
-    """Answers the HTTP API with what a test sets, and notes the queries."""
+    """A fake Prometheus HTTP API that returns what a test sets and records the queries."""
 
     def __init__(self) -> None:
         self.queries: list[str] = []
@@ -229,7 +229,7 @@ async def test_discovered_metrics_are_kept_while_prometheus_is_down(
 
 
 def rule(**more: Any) -> dict[str, Any]:
-    """As prometheus-adapter's chart writes one."""
+    """Build a rule as prometheus-adapter's chart writes it."""
     return {
         "seriesQuery": '{namespace!="",__name__!~"^container_.*"}', "seriesFilters": [],
         "resources": {"template": "<<.Resource>>"}, "name": {"matches": "", "as": ""},
@@ -246,7 +246,7 @@ def test_metrics_query_template_can_index_individual_labels() -> None:
 
 
 def test_large_series_response_is_parsed_as_a_stream() -> None:
-    """60 MB, of which little is kept."""
+    """The response is about 60 MB, of which little is kept."""
     prometheus = FakePrometheus()
     long = "x" * 500
     item = '{"__name__":"m_%d","pod":"a \\"} %s","namespace":"default"}'

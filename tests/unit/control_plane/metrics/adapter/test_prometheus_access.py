@@ -1,4 +1,4 @@
-"""A Prometheus that is asked by HTTPS, and that wants to know who asks."""
+"""Tests for querying a Prometheus that requires HTTPS and authentication."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ HEAD = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(ANSWER)
 
 
 def ask(folder: Path, spoken: HttpCredentials) -> tuple[float, bytes]:
-    """The value, and the request's head."""
+    """Query a local HTTPS server, and return the value and the request headers it received."""
     heads: list[bytes] = []
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -1,4 +1,4 @@
-"""The adapter's configuration: what it may say, and what is refused by name."""
+"""Tests for accepted and rejected metrics adapter configurations."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""What is made of a KubeSchedulerConfiguration, and how a bad one is refused."""
+"""Tests for parsing a KubeSchedulerConfiguration and rejecting invalid ones."""
 
 from pathlib import Path
 

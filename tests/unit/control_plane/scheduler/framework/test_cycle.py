@@ -1,4 +1,4 @@
-"""One decision: what is said when nothing fits, ties, and a node that asks for itself."""
+"""Tests for one scheduling cycle: failure messages, ties, and pods pinned to a node."""
 
 from argosy.control_plane.scheduler.framework import cycle
 from argosy.control_plane.scheduler.framework.plugins import default_profile
@@ -58,13 +58,13 @@ def test_unschedulable_messages_name_the_failed_filters() -> None:
 
 
 def for_nodes(*names: str) -> dict:
-    """The affinity of a DaemonSet's pod."""
+    """Build a node affinity like that of a DaemonSet's pod."""
     term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [name]} for name in names]}
     return {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [term]}}}
 
 
 def test_node_pinned_pod_gets_the_failure_reason_of_that_node() -> None:
-    """Upstream's words (schedule_one.go, nodeaffinity), whatever else speaks against the others."""
+    """The messages match upstream's (schedule_one.go, nodeaffinity), whatever else rules out the other nodes."""
     nodes = [node("a", cpu="1"), node("b", unschedulable=True), node("c", taints=[TAINTS[0]])]
     others = "node(s) didn't satisfy plugin(s) [NodeAffinity]."
     assert said(pod("p", "2", affinity=for_nodes("a")), nodes) == (

@@ -1,4 +1,4 @@
-"""The vector rules against the slow model, over generated clusters; and what is said when nothing fits."""
+"""Tests that compare the vectorized plugins with a reference model on generated clusters."""
 
 from typing import Any
 
@@ -168,7 +168,7 @@ def test_vectorized_plugins_agree_with_the_reference_model(
     model = Model(made, holders, SPACES)
     new = pod("new", **wanted)
     compared(snapshot, model, new)
-    # And again after things went and came: columns are kept up, not made anew.
+    # Compare again after removals and additions, because columns are updated incrementally.
     if holders:
         gone, _ = holders.pop(0)
         assert snapshot.remove_pod(meta.uid(gone))

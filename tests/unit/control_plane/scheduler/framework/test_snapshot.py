@@ -1,4 +1,4 @@
-"""Nodes as rows of columns: freed ones are used again, and there is room for any number."""
+"""Tests that the snapshot reuses freed node rows and grows as needed."""
 
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from tests.unit.control_plane.scheduler.framework.test_plugins import ZONE

@@ -1,4 +1,4 @@
-"""New volumes are made where their driver says that it has room."""
+"""Tests that new volumes are provisioned only where their CSI driver reports capacity."""
 
 import asyncio
 
@@ -26,7 +26,7 @@ def driver(api: FakeApi, tells: bool) -> None:
 
 
 async def waiting_pod(api: FakeApi) -> None:
-    """It asks for 1Gi, and would rather go to `a`."""
+    """Create a pod that needs a new 1Gi volume and prefers node `a`, and assert that it is pending."""
     api.put("nodes", node("a", cpu="64"))
     api.put("nodes", node("b"))
     api.put("storageclasses", storage_class("local", provisioner="disk"))

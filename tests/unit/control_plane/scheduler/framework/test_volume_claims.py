@@ -1,4 +1,4 @@
-"""Where pods with claims go: the nodes of their volumes, promises that are kept, what is written before binding."""
+"""Tests for scheduling pods with PVCs: volume node affinity, reserved volumes, and writes before binding."""
 
 import asyncio
 from typing import Any
@@ -50,7 +50,7 @@ def said(api: FakeApi, name: str) -> str:
 
 
 def bind(api: FakeApi, name: str, volume_name: str) -> None:
-    """As the volume binder does."""
+    """Bind a PVC to a volume, as the volume binder does."""
     held = api.objects["persistentvolumeclaims", f"default/{name}"]
     if ("persistentvolumes", volume_name) not in api.objects:
         api.put("persistentvolumes", volume(volume_name, spec={"claimRef": {"namespace": "default", "name": name}}))

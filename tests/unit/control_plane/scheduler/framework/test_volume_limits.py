@@ -1,4 +1,4 @@
-"""Nodes take no more volumes of a CSI driver than their CSINode says."""
+"""Tests that nodes get no more volumes of a CSI driver than their CSINode allows."""
 
 import asyncio
 from unittest import mock
@@ -23,7 +23,7 @@ def limit(api: FakeApi, count: int) -> None:
 
 
 def limited(api: FakeApi, count: int, *claims: str) -> None:
-    """Node `a`, and bound claims of the driver."""
+    """Create node `a` with a volume limit, and bound PVCs that use the driver."""
     api.put("nodes", node("a"))
     limit(api, count)
     for name in claims:

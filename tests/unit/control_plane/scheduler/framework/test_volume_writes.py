@@ -1,4 +1,4 @@
-"""A pod whose volumes do not come about on the chosen node is placed anew, without waiting for the timeout."""
+"""Tests that a pod is rescheduled without waiting for the timeout when provisioning on its node fails."""
 
 import asyncio
 
@@ -13,7 +13,7 @@ CLAIM = ("persistentvolumeclaims", "default/c")
 
 
 async def chosen(api: FakeApi) -> None:
-    """Pod `p` waits for a volume on `a`; `b` comes too late."""
+    """Leave pod `p` waiting for a volume on node `a`, then add node `b`."""
     api.put("nodes", node("a"))
     api.put("storageclasses", storage_class("local", provisioner="example.com/x"))
     api.put("persistentvolumeclaims", claim("c"))

@@ -1,4 +1,4 @@
-"""The API as JSON over HTTP."""
+"""Tests for etcd's JSON-over-HTTP gateway."""
 
 from __future__ import annotations
 

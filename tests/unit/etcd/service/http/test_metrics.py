@@ -1,4 +1,4 @@
-"""What etcd's dashboards and rules (contrib/mixin) ask of a member, under etcd's names."""
+"""Tests that a member exports the metrics that etcd's dashboards and alerts (contrib/mixin) use."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ async def test_grpc_calls_are_counted_by_method_and_status_code() -> None:
 
 @scene(virtual_time)
 async def test_peer_round_trip_time_is_reported_for_each_peer() -> None:
-    """Asked every five seconds of each by each, as a follower's links can be slow, too."""
+    """Every member measures every other each five seconds, because a follower's links can be slow too."""
     cluster = Cluster(1)
     for name in NAMES:
         cluster.boot(name)

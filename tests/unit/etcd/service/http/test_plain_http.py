@@ -1,4 +1,4 @@
-"""What is told by plain HTTP on the store's port, beside gRPC."""
+"""Tests for the plain HTTP endpoints that share etcd's gRPC port."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ async def test_health_and_version_are_served_on_the_grpc_port() -> None:
 
 @scene(real_time)
 async def test_livez_and_readyz_run_their_own_checks(*, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A member that a probe starts again for its full disk, or for lost peers, is lost as well."""
+    """Liveness must pass with a full disk or lost peers, or a probe would restart the member for nothing."""
     network = EtcdNetwork()
     store = network.store = LocalStore(real_host())
     server = await network.serve("127.0.0.1:0", store.methods())

@@ -1,4 +1,4 @@
-"""One port for gRPC and plain HTTP."""
+"""Tests for serving gRPC and plain HTTP on one port."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ STATUS = "/etcdserverpb.Maintenance/Status"
 
 @scene(real_time, 30)
 async def test_tls_client_offering_h2_and_http1_gets_http1() -> None:
-    """As curl and Go's client offer."""
+    """curl and Go's HTTP client offer both protocols."""
     authority = Authority.create("ca", real_host())
     own = authority.issue("store", hosts=["127.0.0.1"], server=True)
     network = EtcdNetwork()

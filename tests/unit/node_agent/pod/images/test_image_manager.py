@@ -1,4 +1,4 @@
-"""Images of pods: who may use one that is there, and pulls that stand still."""
+"""Tests for which pods may use a cached image, and for stalled pulls."""
 
 import asyncio
 import base64

@@ -1,4 +1,4 @@
-"""Whose credentials are for an image."""
+"""Tests for matching registry credentials to images."""
 
 import base64
 import json

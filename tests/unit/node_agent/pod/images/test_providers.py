@@ -1,4 +1,4 @@
-"""Credential providers: their configuration, real programs that answer, and what is remembered of that."""
+"""Tests for image credential providers: configuration, running real programs, and caching."""
 
 import asyncio
 import json
@@ -37,7 +37,7 @@ def pod(name: str = "web", account: str = "builder") -> JsonObject:
 
 
 class Node:
-    """A provider that is a shell script, and all that `Providers` asks."""
+    """A shell script credential provider, plus fakes for everything that `Providers` depends on."""
 
     def __init__(self, folder: Path, script: str = ANSWERS, **changes: Any) -> None:
         self.folder, self.now_s, self.events, self.notes, self.metrics = folder, 1.0, [], {}, AgentMetrics()

@@ -1,4 +1,4 @@
-"""Who may use an image that is on the node outlives the agent."""
+"""Tests that records of who may use a cached image survive a kubelet restart."""
 
 import asyncio
 import json

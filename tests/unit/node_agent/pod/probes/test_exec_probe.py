@@ -1,4 +1,4 @@
-"""Probes by a command in the container."""
+"""Tests for exec probes."""
 
 from argosy.node_agent.pod.probes.exec_probe import probe_exec
 from argosy.node_agent.pod.probes.probe import Subject

@@ -1,4 +1,4 @@
-"""HTTP probes: what is asked, and which answers are good."""
+"""Tests for the requests that HTTP probes send and the responses that count as success."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Probes on virtual time: thresholds, periods, and what comes of them."""
+"""Tests for probe thresholds, periods and effects, in virtual time."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""How wide a pod's own group is while it is resized."""
+"""Tests for the limits of a pod's cgroup during a resize."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Pods that are resized in place on a hollow node: what is granted, carried out, told and kept (KEP-1287)."""
+"""Tests for in-place pod resize (KEP-1287) on a hollow node: allocation, actuation, status and persistence."""
 
 import asyncio
 import json
@@ -33,7 +33,7 @@ def put(world: World, *containers: JsonObject, name: str = "web", **spec: Any) -
 
 
 def ask(world: World, *resources: JsonObject, name: str = "web") -> None:
-    """What a patch of pods/resize does."""
+    """Change a pod's resources, as a patch of pods/resize does."""
     pod = world.pod(f"default/{name}")
     assert pod is not None
     pairs = zip(pod["spec"]["containers"], resources, strict=True)
@@ -41,7 +41,7 @@ def ask(world: World, *resources: JsonObject, name: str = "web") -> None:
 
 
 async def has(world: World, name: str = "main", pod: str = "web") -> Resources:
-    """What the runtime was told of the newest running container."""
+    """Return the resources that the runtime has for the running container."""
     sandboxes = {item.id for item in await world.runtime.list_sandboxes() if item.name == pod}
     rows = await world.runtime.list_containers()
     (row,) = [i for i in rows if i.name == name and i.state is State.RUNNING and i.sandbox_id in sandboxes]

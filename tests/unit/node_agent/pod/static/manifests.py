@@ -1,4 +1,4 @@
-"""A static pod's manifest, as its tests vary it."""
+"""A static pod manifest that tests can customize."""
 
 from typing import Any
 
@@ -17,7 +17,7 @@ spec:
 
 
 def written(name: str = "web", metadata: dict | None = None, main: dict | None = None, **spec: Any) -> str:
-    """`main` are further fields of its container."""
+    """Return a manifest as YAML. `main` holds extra fields for its container."""
     pod = yaml.safe_load(WEB)
     pod["metadata"] |= {"name": name, **(metadata or {})}
     pod["spec"]["containers"][0] |= main or {}

@@ -1,4 +1,4 @@
-"""Manifests as people write them, and the pods that come of them."""
+"""Tests for parsing static pod manifests into pods."""
 
 import json
 import re

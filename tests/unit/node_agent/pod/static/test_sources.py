@@ -1,4 +1,4 @@
-"""A folder and a URL of manifests, in real time: the kernel tells of changes."""
+"""Tests for directory and URL manifest sources, in real time because the kernel reports file changes."""
 
 import contextlib
 from collections.abc import AsyncIterator, Sequence
@@ -23,7 +23,7 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def until(following: AsyncIterator[Sequence[Manifest]], names: list[str], complaint: str = "") -> None:
-    """The test's time ends it where that does not come."""
+    """Wait until the source yields these pods and this error. Only the test's timeout ends a failed wait."""
     async for manifests in following:
         said = "\n".join(text for item in manifests for text in item.complaints)
         found = [meta.name(pod) for item in manifests for pod in item.pods]

@@ -1,4 +1,4 @@
-"""Static pods and their mirrors on a hollow node."""
+"""Tests for static pods and their mirror pods on a hollow node."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -252,7 +252,7 @@ async def test_static_pod_errors_emit_node_events(world: World, folder: Folder) 
 
 @scene(play, start=False)
 async def test_static_pod_waits_for_preloaded_images(world: World) -> None:
-    """The sandbox's is one of them: the runtime would ask a registry for it."""
+    """The sandbox image is one of them, and the runtime would otherwise pull it from a registry."""
     folder = Folder()
     folder.has(written())
     world.manifests = [folder]

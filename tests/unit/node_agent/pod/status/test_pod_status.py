@@ -1,4 +1,4 @@
-"""Phases and container statuses: pure rules over what the runtime shows."""
+"""Tests for deriving pod phases and container statuses from runtime state."""
 
 import pytest
 
@@ -11,7 +11,7 @@ from tests.unit.node_agent.pod.seen_pods import container, inputs, seen
 
 
 def state(kind: str, last: int | None = None) -> JsonObject:
-    """A container status: `run`, `wait`, or an exit code."""
+    """Build a container status. `kind` is `run`, `wait` or an exit code."""
     content: JsonObject = {"running": {}} if kind == "run" else {"waiting": {}}
     if kind.isdigit():
         content = {"terminated": {"exitCode": int(kind)}}

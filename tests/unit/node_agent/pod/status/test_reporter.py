@@ -1,4 +1,4 @@
-"""What the start of a pod costs in writes and passes, and that a rush of writes hides nothing for long."""
+"""Tests for the status writes and syncs per pod start, and that bursts of writes delay no status for long."""
 
 import asyncio
 
@@ -17,7 +17,7 @@ def status_writes(world: World) -> int:
 
 @scene(play)
 async def test_pod_start_writes_status_three_times(world: World) -> None:
-    """Taken, its sandbox is there, it runs."""
+    """The writes follow admission, sandbox creation and container start."""
     world.api.put("pods", make_pod())
     await world.running(WEB)
     assert status_writes(world) == 3

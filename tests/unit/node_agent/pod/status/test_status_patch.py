@@ -1,4 +1,4 @@
-"""The patch from one pod status to another."""
+"""Tests for computing the patch between two pod statuses."""
 
 from argosy.node_agent.pod.status.pod_status import pod_status
 from argosy.node_agent.pod.status.status_patch import status_patch, with_status
