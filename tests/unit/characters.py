@@ -3,4 +3,4 @@
 from hypothesis import strategies as st
 
 ANY = st.characters(exclude_categories=["Cs"])
-"""All that text may hold. `st.text` takes the same by default, but first tries to encode each that there is."""
+"""All non-surrogate characters. This equals the default of `st.text`, which first tries to encode every character."""

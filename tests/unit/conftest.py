@@ -1,6 +1,5 @@
-"""What all unit tests have in common.
-
-Property tests judge what code does, not how fast a busy machine does it; and no test may change a cached object.
+"""Shared setup for all unit tests.
+Hypothesis deadlines are disabled because the machine may be busy, and no test may mutate a cached object.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A small stand-in for the client: lists and watches of what a test puts."""
+"""A small fake client that serves lists and watches of the objects that a test puts in."""
 
 from __future__ import annotations
 

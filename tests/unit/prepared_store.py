@@ -1,4 +1,4 @@
-"""Stores in which an API server finds what it would otherwise create first: most of the work of its start."""
+"""Provide etcd stores preloaded with the API server's bootstrap objects, which makes it start much faster."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ STORE, API = "store:2379", "api:6444"
 
 
 class PreparedStores:
-    """All alike, however many there were before."""
+    """A factory of identical preloaded stores."""
 
     def __init__(self) -> None:
         self._revision = 0
@@ -32,7 +32,7 @@ class PreparedStores:
 
 
 async def _set_up(host: Host) -> LocalStore:
-    """What a server with the default options leaves, once it has nothing more to add."""
+    """Run an API server with default options until it has bootstrapped, and return its store."""
     store, network = LocalStore(host), MemoryNetwork(SeededRng("prepared"))
     await network.host("store").serve(STORE, store.methods())
     server = ApiServer(Config(etcd_servers=(STORE,), listen_grpc=(API,)), host, network.host("api"))

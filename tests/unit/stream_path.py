@@ -68,7 +68,7 @@ class Pki:
         )
 
     def issue(self, name: str, group: str = "", ip: str = "") -> tuple[str, str]:
-        """(certificate file, key file)."""
+        """Issue a certificate and return the paths of its certificate and key files."""
         key = ec.generate_private_key(ec.SECP256R1())
         attributes = [x509.NameAttribute(NameOID.COMMON_NAME, name)]
         if group:
@@ -363,7 +363,7 @@ async def _within(folder: Path, test: Callable[[StreamPath], Awaitable[None]]) -
 
 @dataclass
 class Edge:
-    """The API server's side alone."""
+    """The API server's end of the streaming path."""
 
     dialer: Dialer
     pki: Pki
@@ -404,7 +404,7 @@ async def edge(pki: Pki, pod: dict[str, Any], node: dict[str, Any]) -> AsyncIter
 
 
 def answer_of(path: str, pod: dict[str, Any]) -> dict[str, Any]:
-    """As much of the API as kubectl asks for before it streams."""
+    """Return the fake response to a request that kubectl makes before it streams."""
     known: dict[str, dict[str, Any]] = {
         "/version": {"major": "1", "minor": "33", "gitVersion": "v1.33.0"},
         "/api": {"kind": "APIVersions", "versions": ["v1"]},

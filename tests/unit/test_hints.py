@@ -1,4 +1,4 @@
-"""A message that advises a command says which cluster that is for: without `--name` it would act on another one."""
+"""Test that messages which suggest a command include `--name`, so that it acts on the right cluster."""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
-"""One top-level name is installed, and a project keeps its own `deploy.py` or `etcd/`; former names go on working,
-and every documented one stays where programs import it from."""
+"""Test that Argosy installs only one top-level package, and that former and documented import paths still work.
+A user's own `deploy.py` or `etcd/` must not be shadowed.
+"""
 
 from __future__ import annotations
 
@@ -61,7 +62,7 @@ DOCUMENTED = {
     "argosy.control_plane.aggregated.identity": "Trust(client, clock)",
     "argosy.control_plane.aggregated.server": "AggregatedServer AggregatedServer.listen(addresses, certificate, key)",
 }
-"""What the documentation shows, and arguments that it names."""
+"""The documented public names, and the arguments that the documentation mentions, by module."""
 TESTS = """
 from pathlib import Path
 import pytest
@@ -82,7 +83,7 @@ def test_mine():
 
 
 def python(folder: Path, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
-    """As a user starts this environment's own: nothing else of it is on the path."""
+    """Run this environment's Python as a user would, without inherited PYTHON* variables."""
     own = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
     line = [sys.executable, *arguments]
     return subprocess.run(

@@ -1,4 +1,4 @@
-"""What pages, docstrings and comments name is there: files by their path, modules by their dotted name, links."""
+"""Test that the files, modules and links mentioned in docs, docstrings and comments exist."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def texts(*patterns: str) -> list[tuple[Path, str]]:
 
 
 def is_module(name: str) -> bool:
-    """Or what is in one: `deploy.chaos.api.Chaos`."""
+    """Return whether a dotted name is a module or something in one, such as `deploy.chaos.api.Chaos`."""
     path = ROOT.joinpath(*name.split("."))
     return path.is_dir() or any(above.with_suffix(".py").is_file() for above in (path, *path.parents[:2]))
 

@@ -30,7 +30,7 @@ def test_every_test_is_in_one_session() -> None:
 
 
 def line(folder: Path, checks: tuple[str, ...] = (), **sessions: list[str]) -> list[str]:
-    """A command that runs these sessions. Each test is a body, which may leave a sign at `tried`."""
+    """Build a command that runs these sessions. Each test is given as a body that may create the file `tried`."""
     arguments = {}
     for name, bodies in sessions.items():
         path = folder / f"test_{name}.py"

@@ -1,4 +1,4 @@
-"""The house rules that no linter knows: how long files and functions and how full folders are, module docstrings."""
+"""Test the style rules that no linter checks: file and function length, directory size, and module docstrings."""
 
 import ast
 from collections import Counter
@@ -41,13 +41,13 @@ def test_module_has_a_docstring_and_respects_length_limits(path: Path) -> None:
 
 
 def test_no_directory_has_too_many_modules() -> None:
-    """A stranger looks through a folder by names alone."""
+    """Newcomers navigate a directory by its file names alone."""
     modules = Counter(path.parent.relative_to(ROOT) for path in SOURCES if path.name != "__init__.py")
     assert not {folder: count for folder, count in modules.items() if count > MAX_MODULES}
 
 
 def test_every_folder_of_tests_has_its_package() -> None:
-    """From a module one gets to its tests by its path."""
+    """A module's tests must be at the matching path under tests/unit."""
     units = ROOT / "tests" / "unit"
     folders = {path.parent.relative_to(units) for path in units.rglob("test_*.py")}
     assert not [str(folder) for folder in folders if not (ROOT / folder).is_dir()]

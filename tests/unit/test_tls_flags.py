@@ -1,4 +1,4 @@
-"""Half a set of TLS flags: served as TLS where that means something, else refused by the name of what is missing."""
+"""Test that incomplete TLS flags either still enable TLS or are rejected with the missing flag's name."""
 
 import asyncio
 import dataclasses
@@ -61,7 +61,7 @@ HALVES = [
 
 
 def parse(process: str, given: str) -> object:
-    """With just these flags and those that the process must have."""
+    """Parse a process's configuration from the `given` flags plus its required ones."""
     config = importlib.import_module(CONFIGS[process]).Config
     nothing = dataclasses.MISSING
     required = [item.name for item in dataclasses.fields(config) if item.default is nothing]
@@ -94,7 +94,7 @@ def test_valid_tls_flag_combinations_are_accepted(process: str, given: str) -> N
 
 @pytest.mark.parametrize("process", CONFIGS)
 def test_no_certificate_or_key_is_taken_alone(process: str) -> None:
-    """For flags to come, too."""
+    """This also covers flags that are added later."""
     for item in dataclasses.fields(importlib.import_module(CONFIGS[process]).Config):
         if item.name.endswith(("certificate", "key")) and item.name != "service_account_key":
             assert item.metadata["needs"], f"--{item.name} has no word on what it needs"

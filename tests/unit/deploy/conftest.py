@@ -1,4 +1,4 @@
-"""What the launcher's tests with real namespaces share: a layout of their own, removed whatever happens."""
+"""Fixtures for deploy tests that use real namespaces, with a private layout that is always cleaned up."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.unit.deploy.occupied_machine import Machine
 
 @pytest.fixture
 def layout() -> Iterator[Layout]:
-    """Names that no other cluster has; everything below them is gone after the test. Needs root."""
+    """Yield a layout with a unique cluster name, and remove everything of it after the test. Needs root."""
     if os.geteuid() != 0:
         pytest.skip("needs root")
     found = Layout("unit-" + RealRng().token(3).hex())
@@ -40,7 +40,7 @@ def layout() -> Iterator[Layout]:
 
 @pytest.fixture
 def config(layout: Layout) -> ClusterConfig:
-    """Three store members, a control plane and a node, as far as files say."""
+    """Save the configuration of a cluster with three etcd members, a control plane and a node. Nothing is started."""
     result = ClusterConfig(layout.name, nodes=(NodeConfig("node-1", 1, 1, 1 << 30),))
     cluster.save(result, layout)
     return result

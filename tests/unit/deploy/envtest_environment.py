@@ -31,7 +31,7 @@ def free_port() -> int:
 
 
 def has_flag(program: Path, flag: str) -> bool:
-    """How envtest finds out what it may pass."""
+    """Return whether a program's `--help` lists a flag, which is how envtest detects supported flags."""
     shown = subprocess.run([program, "--help"], capture_output=True, text=True, check=True, timeout=10)
     return re.search(rf"(?m)^\s*--{flag}\b", shown.stdout + shown.stderr) is not None
 
@@ -61,7 +61,7 @@ class Environment:
             identity.write(f"{self.certificates}/{name}")
 
     def start(self, **flags: str) -> None:
-        """`flags` are further ones of the API server, with underscores."""
+        """Start etcd and the API server. `flags` are extra API server flags, spelled with underscores."""
         self.start_etcd()
         self.start_api(**flags)
 
@@ -122,7 +122,7 @@ class Environment:
         return (self.folder / f"{program}.log").read_text()
 
     def status(self, url: str) -> int:
-        """Of a GET without a certificate, whatever the server shows; 0 when nobody answers."""
+        """Return the status of an anonymous GET without TLS verification, or 0 if there is no response."""
         context = ssl._create_unverified_context()
         try:
             with urllib.request.urlopen(url, context=context, timeout=10) as answer:
@@ -133,7 +133,7 @@ class Environment:
             return 0
 
     def request(self, method: str, path: str, body: object = None, user: str = "admin", *groups: str) -> tuple:  # type: ignore[type-arg]
-        """(status, answer) of a request with a client certificate, as `AddUser` makes them."""
+        """Send a request with a client certificate like those of envtest's `AddUser`, and return (status, body)."""
         identity = self.users.issue(user, organizations=groups or ("system:masters",))
         identity.write(f"{self.folder}/user")
         context = ssl.create_default_context(cadata=self.authority.certificate.decode())
@@ -147,7 +147,7 @@ class Environment:
             return error.code, orjson.loads(error.read())
 
     def stop(self, program: str, number: int = signal.SIGTERM) -> int:
-        """As envtest: the whole process group is told, and gives its exit code within 20 s."""
+        """Signal a program's process group as envtest does, and wait up to 20 s for its exit code."""
         process = self.processes.pop(program)
         if process.poll() is None:
             os.killpg(process.pid, number)

@@ -1,4 +1,4 @@
-"""A machine on which other clusters and routes are: what the fixture `machine` gives."""
+"""The fake host behind the `machine` fixture, which already has other clusters and routes."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from argosy.deploy.spec.cluster import ClusterConfig
 
 @dataclass
 class Machine:
-    """What there is beside the new cluster."""
+    """The clusters and routes that exist on the host before a new cluster is created."""
 
     clusters: dict[str, ClusterConfig] = field(default_factory=dict)
     routes: Sequence[str] = ()

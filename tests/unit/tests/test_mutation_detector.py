@@ -1,4 +1,4 @@
-"""The detector of changed cache objects, which every unit test runs with, finds what is planted."""
+"""Test that the cache mutation detector, which all unit tests use, finds deliberate mutations."""
 
 import pytest
 

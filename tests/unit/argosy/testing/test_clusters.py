@@ -45,7 +45,7 @@ def test_eventually_failure_reports_the_last_value_or_error(offline: Cluster) ->
 
 
 class Small(Cluster):
-    """Its API is in memory, in the thread of the client; its kubectl only repeats what it was told."""
+    """A Cluster with an in-memory API in the client's thread, and a fake kubectl that echoes its arguments."""
 
     def __init__(self, folder: Path) -> None:
         kubectl = folder / "kubectl"

@@ -1,4 +1,4 @@
-"""Programs that run beside a test."""
+"""Test running background programs during a test."""
 
 import os
 import select

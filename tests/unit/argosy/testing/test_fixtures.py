@@ -1,4 +1,4 @@
-"""What a test of a user breaks with `cluster.chaos` is healed when it ends, however it ends."""
+"""Test that faults injected with `cluster.chaos` are healed when a user's test ends, whatever its outcome."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def broken(cluster):
 
 
 def told(pytester: pytest.Pytester, tests: str, **outcomes: int) -> list[list[str]]:
-    """What those tests tell of their faults, with the outcomes that are asked for."""
+    """Run `tests`, assert the expected outcomes, and return the faults that the tests reported."""
     pytester.makeconftest(CONFTEST)
     pytester.makepyfile(tests)
     pytester.runpytest_inprocess("-p", "no:cacheprovider").assert_outcomes(**outcomes)

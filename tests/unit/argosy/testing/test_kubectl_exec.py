@@ -1,4 +1,4 @@
-"""Which words of `cluster.exec` are kubectl's, and which the command's."""
+"""Test how `cluster.exec` splits its arguments into kubectl flags and the command."""
 
 import pytest
 

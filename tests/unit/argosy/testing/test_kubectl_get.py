@@ -1,4 +1,4 @@
-"""Noticing that an answer is outdated: at once, and only when it is."""
+"""Test that an outdated `get` result is detected immediately, and only when it is outdated."""
 
 import asyncio
 from collections.abc import Callable
@@ -23,7 +23,7 @@ def config_map(name: str, **labels: str) -> JsonObject:
 
 
 def noticed_after_s(asked: str, change: Callable[[MemoryApi, MemoryNetwork], object]) -> float:
-    """How long who waits for news about `asked` does so, when that changes after 5 s."""
+    """Return how long a wait on the query `asked` lasts when `change` is applied after 5 s."""
 
     async def main() -> float:
         loop = asyncio.get_running_loop()

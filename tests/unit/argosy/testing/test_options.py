@@ -1,4 +1,4 @@
-"""The plugin is loaded in every project that has Argosy installed, and must not take its options away."""
+"""Test that the pytest plugin, which loads in every project, does not conflict with the project's own options."""
 
 import pytest
 

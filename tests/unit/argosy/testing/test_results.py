@@ -1,4 +1,4 @@
-"""Folders of tests' logs: their names, and that nothing of a user's is removed."""
+"""Test the names of test result directories, and that no user files are removed."""
 
 import os
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The table of actions against the commands that it names."""
+"""Test that the web UI's actions map to valid commands."""
 
 from __future__ import annotations
 

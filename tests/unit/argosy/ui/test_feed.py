@@ -1,4 +1,4 @@
-"""A live cluster's story, part by part."""
+"""Test the feed that sends a live cluster's recording to the web UI in parts."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.page.recordings import Run
 
 
 def followed(*reads: list[dict]) -> Feed:
-    """After these reads the recording is gone."""
+    """Return a Feed that has consumed `reads` and then found the recording gone."""
     feed, rest = Feed(), list(reads)
 
     def read() -> list[dict]:

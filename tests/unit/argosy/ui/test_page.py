@@ -1,4 +1,4 @@
-"""The one file, and the bundle in it."""
+"""Test the web UI's single HTML file and the bundle embedded in it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who may ask the server of `argosy ui` for what."""
+"""Test access control in the `argosy ui` server."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def serving(actions: Actions | None) -> Iterator[Server]:
 
 @pytest.fixture
 def ran(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Where a kubectl that only does this writes its arguments."""
+    """Install a fake kubectl and return the file that it writes its arguments to."""
     (tmp_path / "kubectl").write_text(f'#!/bin/sh\necho "$KUBECONFIG $@" >{tmp_path}/ran\necho done\n')
     (tmp_path / "kubectl").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")

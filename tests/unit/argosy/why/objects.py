@@ -54,7 +54,7 @@ def crashing(code: int, reason: str = "Error") -> dict:
 
 
 def pod(name: str = "web", state: dict | None = None, *, container: dict | None = None, spec=None, **more) -> dict:
-    """With one container, `app`, on node-1; well unless `state` says otherwise."""
+    """Build a pod on node-1 with one container, `app`, which is healthy unless `state` says otherwise."""
     state = state or running()
     ready = condition("Ready", str(bool(state.get("ready"))))
     is_pending = "waiting" in state["state"] and "lastState" not in state
@@ -74,7 +74,7 @@ def node(name: str = "node-1", ready: str = "True", *conditions: dict, **more) -
 
 
 def deployment(*states: dict, name: str = "web", replicas: int | None = None, **status) -> list[dict]:
-    """With its ReplicaSet, and a pod for each state."""
+    """Build a Deployment, its ReplicaSet, and one pod for each container state."""
     wanted = len(states) if replicas is None else replicas
     spec = {"replicas": wanted, "selector": {"matchLabels": {"app": name}}}
     top = make(
@@ -96,5 +96,5 @@ def event(about: dict, reason: str, message: str, age_s: float = 5, **more) -> d
 
 
 def told(first: dict, *others: dict, **more) -> Explanation:
-    """Of the first, in a cluster that has just these."""
+    """Explain `first` in a cluster that contains only the given objects."""
     return explain(Snapshot([first, *others], now=NOW, **more), first)

@@ -1,4 +1,4 @@
-"""Whole explanations: their text, their order, and what is told once."""
+"""Test complete explanations: their text, their order, and the removal of duplicates."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Others' text stays text."""
+"""Test that untrusted text in an explanation is shown as plain text."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is fetched, and what is said when the cluster does not answer."""
+"""Test what `argosy why` fetches, and what it reports when the cluster does not respond."""
 
 from __future__ import annotations
 
@@ -27,8 +27,9 @@ KINDS = ("Pod", "Node", "Event", "Secret", "Namespace", "Deployment", "ReplicaSe
 
 @dataclass
 class Api:
-    """Stands in for a client and for each of its resources; a kind's plural is its name. `troubles` has an error, or
-    None for no answer at all, by kind, `log` or `discovery`."""
+    """A fake for both a client and its resources. Kind names serve as plurals.
+    `troubles` maps a kind, `log` or `discovery` to an error to raise, or to None to hang.
+    """
 
     objects: list[dict]
     troubles: dict[str, errors.ApiError | None] = field(default_factory=dict)

@@ -1,4 +1,4 @@
-"""A client that speaks HTTP/2 frame by frame, also the wrong ones: what the server's tests drive it with."""
+"""A frame-level HTTP/2 client for server tests, which can also send invalid frames."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import hpack
 from argosy.wire.http2 import frames
 
 PATIENCE_S = 60.0
-"""Of what comes at once, unless the machine is very busy."""
+"""The timeout for frames that should arrive immediately, long enough for a very busy machine."""
 
 
 @dataclass(frozen=True)

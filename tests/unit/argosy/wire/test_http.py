@@ -12,7 +12,7 @@ ENDS = b"HTTP/1.1 200 OK\r\n"
 
 
 async def ask(answer: bytes, request: Request | None = None, **options: int) -> tuple[Response, bytes]:
-    """(the response, the request as the server saw it)"""
+    """Send a request to a server that replies with `answer`. Return the response and the raw request headers."""
     heard = bytearray()
 
     async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -1,4 +1,4 @@
-"""What only the in-memory network can do: cut, heal, crash, and repeat itself."""
+"""Test the in-memory network's partitions, healing, crashes and determinism."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable

@@ -1,4 +1,4 @@
-"""Certificates say who is who, and TLS holds them to it."""
+"""Test that certificates carry the right identities and that TLS enforces them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Renewed certificates are taken by both sides of new connections, and those that there are go on."""
+"""Test that new connections use renewed certificates on both sides, while existing connections continue."""
 
 from __future__ import annotations
 

@@ -328,7 +328,7 @@ async def test_a_stopped_server_is_unavailable_and_a_new_one_is_found(
 
 @scene("on_sockets")
 async def test_a_server_that_is_slow_to_answer_is_waited_for(network: Network, probe: Probe, address: str) -> None:
-    """One that is busy or far away: what gRPC calls a backoff is also its time to connect."""
+    """gRPC also uses its backoff as the connect timeout, which must allow for busy or distant servers."""
     host, _, port = address.rpartition(":")
 
     async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, delay_s: float) -> None:

@@ -1,4 +1,4 @@
-"""Who speaks plain HTTP to a port of TLS is told so, as by upstream's servers; who speaks TLS is served."""
+"""Test that a TLS port serves TLS clients and gives plain HTTP clients upstream's error."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the action makes of its inputs; programs that it runs are stood in for by ones that note their arguments."""
+"""Test how the GitHub Action handles its inputs, using fake programs that record their arguments."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the files say by which faults reach a process."""
+"""Test the content of the control files that pass faults to a process."""
 
 from __future__ import annotations
 

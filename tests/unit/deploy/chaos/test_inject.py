@@ -1,4 +1,4 @@
-"""Faults are written down before they are done, and healed by whoever comes later. Needs root."""
+"""Test that faults are journaled before injection, so that a later command can heal them. Needs root."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`argosy chaos` by its functions, on what `argosy up` leaves on disk: groups, and dry runs that do nothing."""
+"""Test the `argosy chaos` command functions on a cluster's state files: partition groups and dry runs."""
 
 from __future__ import annotations
 

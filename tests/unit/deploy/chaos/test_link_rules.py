@@ -1,4 +1,4 @@
-"""From faults to the rules of links: pure."""
+"""Test the pure translation of faults into firewall rules for links."""
 
 from __future__ import annotations
 

@@ -20,9 +20,9 @@ from argosy.deploy.spec.layout import Layout
 
 PORT = 9099
 SOON_S = 0.7
-"""After so long without a connection there is none."""
+"""A target counts as unreachable if no connection succeeds within this time."""
 PATIENCE_S = 30.0
-"""For a connection that has to come, on a machine that is busy."""
+"""The timeout for a connection that must succeed, long enough for a busy machine."""
 ADDRESSES = {"etcd-1": "10.77.1.1", "etcd-2": "10.77.1.2", "cp-1": "10.77.2.1", "node-1": "10.77.3.1"}
 
 
@@ -52,7 +52,7 @@ def took_s(layout: Layout, source: str, target: str, timeout_s: float) -> float 
 
 
 def connects(layout: Layout, source: str, target: str, least_s: float = 0.0, most_s: float = PATIENCE_S) -> bool:
-    """A connection comes sooner or later, and one that takes as long as that."""
+    """Return whether a connection eventually succeeds in between `least_s` and `most_s` seconds."""
 
     def connected() -> bool:
         duration_s = took_s(layout, source, target, PATIENCE_S)
@@ -66,7 +66,7 @@ def is_cut_off(layout: Layout, source: str, target: str) -> bool:
 
 
 def datagram_comes(layout: Layout, source: str, target: str) -> bool:
-    """Soon, that is."""
+    """Return whether a datagram from `source` reaches `target` within `SOON_S`."""
     with netns.inside(
         layout.namespace_path(target), lambda: socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     ) as sock:

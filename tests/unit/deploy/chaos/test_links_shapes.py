@@ -1,4 +1,4 @@
-"""From faults to rates and delays of links: pure."""
+"""Test the pure translation of faults into link rates and delays."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ def components(stores: int = 3, nodes: int = 3, apiservers: int = 2, address: st
 
 
 def hurt_at(steps: list[Step], at_s: float, kind: str, found: list[Component]) -> set[str]:
-    """Components of a kind that a fault holds at a moment, or held just before."""
+    """Return the components of a kind that have a fault at `at_s`, or had one just before."""
     names = {item.name for item in found if item.kind == kind}
     targets = {name for step in steps if step.at_s <= at_s <= step.end_s + LEAST_S for name in step.fault.targets}
     return names & {name.partition("/")[0] for name in targets}

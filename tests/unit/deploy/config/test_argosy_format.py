@@ -1,4 +1,4 @@
-"""Argosy's own format says everything that `argosy up` has as flags, and its page lists its fields."""
+"""Test that Argosy's config format covers every `argosy up` flag, and that the reference lists its fields."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ ABOUT_THE_COMMAND = {
     "--demo",
     "--registry",
 }
-"""Flags that say nothing of the cluster, or, as --registry, what `registries` says."""
+"""Flags with no config field: they do not describe the cluster, or (--registry) `registries` covers them."""
 
 
 def read(text: str) -> FileSettings:

@@ -1,4 +1,4 @@
-"""Which of containerd's hosts are led to this machine's loopback."""
+"""Test which containerd registry hosts are redirected to this machine's loopback."""
 
 from __future__ import annotations
 

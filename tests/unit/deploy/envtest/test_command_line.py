@@ -1,4 +1,4 @@
-"""What becomes of the flags that envtest, and who configures it, pass."""
+"""Test how the flags that envtest and its users pass are translated into configuration."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ def test_etcd_rejects_unsupported_flags(argument: str, named: str) -> None:
 
 @pytest.fixture
 def needed(tmp_path: Path) -> list[str]:
-    """The flags without which there is no API server."""
+    """Return the flags that the API server requires."""
     pki.Authority.create("signer", real_host()).identity.write(f"{tmp_path}/signer")
     return [
         "--etcd-servers=http://127.0.0.1:1",

@@ -23,7 +23,7 @@ A, B, C = PLANES = ("192.0.2.1", "192.0.2.2", "192.0.2.3")
 
 
 class Kernel:
-    """Keeps the address for as long as it is told."""
+    """A fake kernel address that holds the virtual IP until its lifetime expires."""
 
     def __init__(self) -> None:
         self.until_s = 0.0
@@ -43,7 +43,7 @@ class World:
         self.kernels = {ip: Kernel() for ip in PLANES}
         self.tasks: dict[str, asyncio.Task[None]] = {}
         self.unseen: set[tuple[str, str]] = set()
-        """Who does not reach whom."""
+        """The (source, target) pairs that cannot reach each other."""
         self.closed: set[tuple[str, int]] = set()
 
     async def __aenter__(self) -> World:

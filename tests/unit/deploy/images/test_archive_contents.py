@@ -1,4 +1,4 @@
-"""What an archive holds is known before any node is asked, and which platform nodes are to take of it."""
+"""Test reading an image archive's contents, and choosing its platform, without contacting a node."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def written(folder: Path, archive: bytes) -> str:
 
 
 def named(archive: bytes, annotations: dict[str, str], platform: dict[str, str] | None = None) -> bytes:
-    """An OCI archive with other words at its top."""
+    """Return an OCI archive with different annotations, and optionally platform, in its index."""
     files = archived(archive)
     index = json.loads(files["index.json"])
     for item in index["manifests"]:

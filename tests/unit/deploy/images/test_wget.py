@@ -1,4 +1,4 @@
-"""The images' wget takes time limits, which busybox's has not."""
+"""Test that the built-in images' wget supports timeouts, unlike busybox's."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_wget_times_out_on_a_silent_server(wget) -> None:
 
 
 def test_the_shell_finds_wget_by_the_path(tmp_path: Path) -> None:
-    """Its own has no time limits; every other command is its own still."""
+    """The shell's built-in wget has no timeouts. All other commands still use the built-in applets."""
     with tarfile.open(fileobj=io.BytesIO(builtin_images.busybox_layer())) as layer:
         layer.extractall(tmp_path)
     (tmp_path / "bin/wget").write_text("#!/bin/sh\necho found")

@@ -1,4 +1,4 @@
-"""A machine knows whom it joins before it tells anything, and takes no for an answer."""
+"""Test that a joining machine verifies the server before sending anything, and handles rejection."""
 
 from __future__ import annotations
 

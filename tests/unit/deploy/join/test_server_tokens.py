@@ -1,4 +1,4 @@
-"""A token for control planes opens the cluster's keys, and nothing that the cluster stores does."""
+"""Test that a server token decrypts the cluster's keys, and that nothing stored in the cluster can."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ JOIN = [("192.0.2.10:6443", "--token", "a.b.c"), ("--metadata-url", "http://127.
 
 
 class Machine:
-    """Every absolute path of the script leads into a folder of the test."""
+    """A fake machine that redirects the script's absolute paths into a test directory."""
 
     def __init__(self, root: Path) -> None:
         self.root = root

@@ -1,4 +1,4 @@
-"""Backups as files: what goes in comes out, and what is no whole backup of ours is refused by name."""
+"""Test that backup files round-trip, and that incomplete or foreign files are rejected with a clear error."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ ABOUT = About(archive.FORMAT, "1.0", "one", False)
 
 
 def shape(tree: Path) -> dict[str, tuple[int, float]]:
-    """Mode and time of all that is in it; of links the mode."""
+    """Return the mode and mtime of every file in a tree. Symlinks get an mtime of 0."""
     found = {str(path.relative_to(tree)): path.lstat() for path in tree.rglob("*")}
     return {name: (item.st_mode, 0 if stat.S_ISLNK(item.st_mode) else item.st_mtime) for name, item in found.items()}
 

@@ -27,7 +27,7 @@ def ports(obj: JsonObject) -> list[JsonObject]:
 
 
 def earlier(obj: JsonObject) -> JsonObject:
-    """Without metrics."""
+    """Return a DNS object as an earlier release created it, without the metrics port."""
     result = copy.deepcopy(obj)
     ports(result).pop()
     return result

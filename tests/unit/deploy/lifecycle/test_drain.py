@@ -1,4 +1,4 @@
-"""A node's way out on a real API server with real controllers, in virtual time."""
+"""Test draining a node with a real API server and real controllers, in virtual time."""
 
 from __future__ import annotations
 

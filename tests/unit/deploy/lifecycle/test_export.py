@@ -1,4 +1,4 @@
-"""What is taken out of a cluster holds no secrets, follows no link, and is whoever's who asked."""
+"""Test that exports contain no secrets, follow no symlinks, and are owned by the invoking user."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ POD = {"metadata": {"name": "web", "namespace": "shop", "creationTimestamp": "20
 
 @pytest.fixture
 def broken(layout: Layout) -> Layout:
-    """A cluster of which nothing runs, and whose configuration says more than it should."""
+    """Create a stopped cluster whose files contain secrets that must not be exported."""
     pods = Path(layout.node("node-1"), "var/log/pods/shop_web_1/app")
     pods.mkdir(parents=True)
     (pods / "0.log").write_text("hello\n")

@@ -27,7 +27,7 @@ os._exit(0)
 
 @pytest.fixture
 def noted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Gets the pid of the zygote that loads the module `notes`."""
+    """Return a symlink path that will point to the pid of the zygote that imports the module `notes`."""
     path = tmp_path / "pid"
     (tmp_path / "notes.py").write_text(f"import os; os.symlink(str(os.getpid()), {str(path)!r})")
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))

@@ -1,4 +1,4 @@
-"""What the command line does to a cluster, as far as files say."""
+"""Test how the CLI's lifecycle operations change a cluster's state files."""
 
 from __future__ import annotations
 

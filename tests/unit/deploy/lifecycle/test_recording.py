@@ -21,7 +21,7 @@ from argosy.recording.part import Part
 
 
 def begin(layout: Layout, *nodes: str) -> None:
-    """As an API server leaves it that knew these nodes, and is dead."""
+    """Write the recording that a dead API server would leave after seeing these nodes."""
     folder.begin(layout.recording, folder.Settings(layout.name, RealClock.now()))
     part = Part(f"{layout.recording}/apiserver-1", flush_s=0)
     node = {"type": "object", "rev": 1, "object": {"apiVersion": "v1", "metadata": {}}}

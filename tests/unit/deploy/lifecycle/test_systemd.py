@@ -20,7 +20,7 @@ LAYOUT = Layout("unit-test")
 
 @pytest.fixture
 def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """What systemctl was asked for, by a machine that systemd runs."""
+    """Simulate a systemd host, and return the file that records systemctl calls."""
     said, program = tmp_path / "said", tmp_path / "bin" / "systemctl"
     program.parent.mkdir()
     program.write_text(f'#!/bin/sh\necho "$@" >>{said}\n[ "$1" != "$REFUSED" ] || {{ echo no >&2; exit 1; }}\n')

@@ -1,4 +1,4 @@
-"""Control groups of nodes on a machine with version 2 alone, told by a folder of files."""
+"""Test node cgroups on a cgroup v2 host, simulated by a directory of plain files."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_node_moves_to_an_init_cgroup_after_creating_its_namespace(
 
 
 def test_restarted_node_has_no_leftover_cgroups(root: Path) -> None:
-    """They hand controllers down, and such a group takes no process."""
+    """Leftover cgroups delegate controllers to children, so they cannot accept processes."""
     (root / "argosy/mine/node-1/kubepods/burstable/podu").mkdir(parents=True)
     (root / "argosy/mine/node-1/init").mkdir()
     cgroups.empty("argosy/mine/node-1")

@@ -1,4 +1,4 @@
-"""Which programs need no libraries."""
+"""Test detection of statically linked programs."""
 
 from __future__ import annotations
 

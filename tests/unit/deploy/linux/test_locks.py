@@ -1,4 +1,4 @@
-"""One holder at a time, and nothing left behind."""
+"""Test that file locks have one holder at a time and leave no files behind."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is installed starts nothing and pushes nothing out."""
+"""Test that installing packages starts no services and removes no other packages."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from argosy.deploy.machine import installation
 
 @pytest.fixture
 def apt(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A machine with apt-get and systemctl that write down how they are called, and what forbids services then."""
+    """Install fake apt-get and systemctl programs that record their calls and the policy-rc.d result."""
     calls, policy = tmp_path / "calls", tmp_path / "policy-rc.d"
     for name in ("apt-get", "systemctl"):
         program = tmp_path / name

@@ -1,4 +1,4 @@
-"""What a machine lacks is told by its own packages' names."""
+"""Test that missing dependencies are reported by the distribution's own package names."""
 
 from __future__ import annotations
 

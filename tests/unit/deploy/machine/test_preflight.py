@@ -1,4 +1,4 @@
-"""What is missing is said before anything is changed."""
+"""Test that preflight checks report missing requirements before anything is changed."""
 
 import os
 from dataclasses import replace

@@ -1,7 +1,6 @@
-"""The machine's way into a cluster's LAN, on real sockets: who gets in, who does not, and that nobody comes out.
-
-Another namespace is the machine here, with a neighbour for whom it forwards and masquerades, as container runtimes
-have it do.
+"""Test the host's link into a cluster's LAN on real sockets: only the host gets in, and nothing gets out.
+A separate namespace acts as the host. It forwards and masquerades for a neighbour, as it would for a container
+runtime.
 """
 
 from __future__ import annotations
@@ -57,7 +56,7 @@ def machine(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
 
 
 def seen(server: socket.socket) -> list[str]:
-    """Starts to answer one caller; the list gets its address."""
+    """Accept one connection in the background, and return a list that will receive the peer's address."""
     found: list[str] = []
 
     def answer() -> None:

@@ -1,4 +1,4 @@
-"""A machine's own network with a node in it: what is the cluster's never leaves by the machine's default route."""
+"""Test that on a joined machine, traffic to cluster addresses never leaves by the default route."""
 
 from __future__ import annotations
 

@@ -96,7 +96,7 @@ async def test_data_sent_before_the_target_connects_is_not_lost() -> None:
 
 
 async def upper(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Answers when its client has ended, as a server that reads until then."""
+    """Read until the client's EOF, then reply with the data in upper case."""
     writer.write((await reader.read()).upper())
     writer.close()
 
@@ -167,7 +167,7 @@ async def test_tls_and_plain_connections_go_to_different_target_ports() -> None:
 
 
 class Datagrams(asyncio.DatagramProtocol):
-    """Answers with what it got in capitals; or hears answers."""
+    """A UDP endpoint that either replies in upper case or collects the replies it receives."""
 
     def __init__(self, *, answers: bool) -> None:
         self.answers = answers

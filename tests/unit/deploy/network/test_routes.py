@@ -16,7 +16,7 @@ from tests.scene import real_time, scene
 
 
 class Table:
-    """A network's routes, and what was asked for each time."""
+    """A fake route table that records each update."""
 
     def __init__(self) -> None:
         self.routes: dict[str, str] = {}

@@ -1,4 +1,4 @@
-"""A LAN of several segments: who is whose neighbour, and what its router passes."""
+"""Test a LAN with several subnets: which members are neighbours, and what the router forwards."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The root that a node boots with: the machine's files, and what it writes is its own, on disk."""
+"""Test that a node's root shows the host's files, while its writes are private and persistent."""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ from argosy.deploy.spec.layout import Layout
 
 @pytest.fixture
 def port() -> Iterator[int]:
-    """Of something that listens on the loopback."""
+    """Yield a loopback port that has a listener."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         yield server.getsockname()[1]
 

@@ -1,4 +1,4 @@
-"""Ports of this machine as `-p` has them."""
+"""Test parsing of the host port mappings given with `-p`."""
 
 from __future__ import annotations
 

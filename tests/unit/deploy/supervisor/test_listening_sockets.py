@@ -1,4 +1,4 @@
-"""The supervisor's sockets follow the topology; one that cannot be is named."""
+"""Test that the supervisor's sockets follow the topology, and that a bind failure names the socket."""
 
 from __future__ import annotations
 

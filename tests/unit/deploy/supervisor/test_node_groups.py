@@ -1,4 +1,4 @@
-"""Node groups of a machine: the wire that the autoscaler dials, what a configuration keeps, and what flags say."""
+"""Test local node groups: the API that the autoscaler calls, the saved configuration, and the flags."""
 
 import asyncio
 import os
@@ -48,7 +48,7 @@ class Folders(Layout):
 
 
 class Site:
-    """Node groups without nodes: `units` are as the test says."""
+    """Node groups without real nodes. The test sets `units` itself."""
 
     def __init__(self, layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
         self.layout = layout
@@ -57,7 +57,7 @@ class Site:
         self.deleted: list[str] = []
         self.cleared: list[str] = []
         self.cgroup_empty = [True]
-        """What tries to remove a node's control group give; the last one stays."""
+        """The results of successive attempts to remove a node's cgroup. The last one repeats."""
         self.removals = NodeRemovals(layout, self._reload, self.cleared.append)
         monkeypatch.setattr(launch, "prepare", cluster.save)
         monkeypatch.setattr(bring_up, "client", lambda *_: SimpleNamespace(close=self._nothing))

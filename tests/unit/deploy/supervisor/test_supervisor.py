@@ -180,7 +180,7 @@ def test_new_supervisor_restarts_processes_that_died_meanwhile(layout: Layout, c
 
 
 def store_of(api_server: int) -> str:
-    """The members that it was started with."""
+    """Return the --etcd-servers value that an API server process was started with."""
     line = children.command_line(api_server)
     return line[line.index("--etcd-servers") + 1]
 

@@ -1,4 +1,4 @@
-"""What the zygote forks is as what `python -m` starts."""
+"""Test that a process forked by the zygote behaves like one started with `python -m`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The judge of recorded histories finds what a broken store would do, and nothing in a history that is well."""
+"""Test that the history checker detects a broken etcd's anomalies and accepts a valid history."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.history.model import Event, History, Operation
 
 
 def well() -> History:
-    """a=1, b=2 and c=3 together, a=4 without an answer, a deleted; reads between, one of a state that was over."""
+    """Build a valid history: a=1, b=2 and c=3 together, a=4 without a response, a deleted, and reads (one stale)."""
     operations = [
         Operation("write", 10, 20, 2, {"a": "1"}),
         Operation("read", 21, 30, 2, {"a": "1", "b": None}, {"a": 2}),

@@ -1,4 +1,4 @@
-"""What may differ between a page and a run, and what may not."""
+"""Test which differences between documented and actual command output are tolerated."""
 
 import pytest
 

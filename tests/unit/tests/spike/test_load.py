@@ -1,4 +1,4 @@
-"""The load generator against servers that answer, that do not, and while it is not let run."""
+"""Test the load generator against responsive and silent servers, and when it is itself stalled."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ OK = b"HTTP/1.1 200 OK\r\n\r\nme\n"
 
 @contextlib.asynccontextmanager
 async def server(answer: bytes | None) -> AsyncIterator[str]:
-    """Its URL; without an answer it reads and stays silent."""
+    """Run a server that replies with `answer`, or never if it is None, and yield its URL."""
 
     async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")

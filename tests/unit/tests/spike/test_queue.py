@@ -1,4 +1,4 @@
-"""The queue of `make spike`: its books, and the worker's shell script against a Redis of a few lines."""
+"""Test the `make spike` queue's accounting, and its worker script against a minimal fake Redis."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_queue_counts_each_finished_item_once() -> None:
 
 @contextlib.asynccontextmanager
 async def serving(lists: Lists) -> AsyncIterator[int]:
-    """Inline commands in, RESP out; the port."""
+    """Serve the lists to inline Redis commands with RESP replies, and yield the port."""
 
     def answer(words: list[str]) -> bytes:
         if words[0] == "LMOVE":

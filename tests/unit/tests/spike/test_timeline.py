@@ -1,4 +1,4 @@
-"""What `make spike` makes of what it saw: steps, table, bars and picture; and what it asks of the cluster."""
+"""Test the steps, table, bars and picture that `make spike` reports, and the cluster state that it reads."""
 
 from __future__ import annotations
 

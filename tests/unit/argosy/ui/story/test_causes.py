@@ -1,4 +1,4 @@
-"""Which cause a failed test's page names first, and that ordinary life raises no suspicion."""
+"""Test which cause the web UI ranks first for a failed test, and that normal activity yields no findings."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the page is told of a recording."""
+"""Test the data that the web UI receives for a recording."""
 
 from __future__ import annotations
 

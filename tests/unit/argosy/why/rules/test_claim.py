@@ -1,4 +1,4 @@
-"""Claims without a volume."""
+"""Test how `argosy why` explains unbound PVCs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Nodes that take or run no pods."""
+"""Test how `argosy why` explains nodes that accept or run no pods."""
 
 from __future__ import annotations
 

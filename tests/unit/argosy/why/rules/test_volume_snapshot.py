@@ -1,4 +1,6 @@
-"""Snapshots that are not ready or do not go, and claims that wait for them."""
+"""Test how `argosy why` explains VolumeSnapshots that are not ready or stuck deleting, and PVCs that wait for
+them.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What `argosy.wire.http2.caller` makes of servers that refuse, break off or fall silent; see test_rpc.py, too."""
+"""Test the HTTP/2 client against servers that reject calls, disconnect or go silent. See also test_rpc.py."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable

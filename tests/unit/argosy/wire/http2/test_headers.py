@@ -1,4 +1,4 @@
-"""Heads are read as hpack reads them, whatever a client's encoder does."""
+"""Test that headers are decoded exactly as the hpack library does, for any encoder."""
 
 import hpack
 from hypothesis import example, given
@@ -15,7 +15,7 @@ HEADS = st.lists(
 
 
 def outcome(read, *arguments):
-    """What is read, or that it cannot be."""
+    """Return the result of `read`, or "refused" if it raises an HPACK error."""
     try:
         return read(*arguments)
     except hpack.HPACKError:

@@ -23,7 +23,7 @@ from tests.unit.characters import ANY
 
 
 class Service:
-    """What the tests call."""
+    """The gRPC service that the tests call."""
 
     def __init__(self) -> None:
         self.calls: list[Call] = []
@@ -147,7 +147,7 @@ async def test_bytes_may_come_one_by_one(server: Http2Server, service: Service) 
 
 @scene(run)
 async def test_cached_headers_follow_hpack_table_changes(server: Http2Server, service: Service) -> None:
-    """A head kept by its bytes must not outlive a change of HPACK's table."""
+    """Headers cached by their encoded bytes must be invalidated when the HPACK table changes."""
     client = await RawClient.connect(server.address)
     for number in range(60):
         client.call(2 * number + 1, "/t/Echo", b"", ("x-turn", str(number % 7)), ("x-same", "s"))

@@ -18,7 +18,9 @@ CALL = "/t/Call"
 
 
 class Service:
-    """`now` is answered at once, `later` when the test says so; the rest is the ordinary handler's."""
+    """A service that responds to `now` immediately and to `later` on demand. Other requests use the normal
+    handler.
+    """
 
     def __init__(self) -> None:
         self.waiting: list[Responder] = []

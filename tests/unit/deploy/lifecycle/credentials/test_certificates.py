@@ -1,4 +1,4 @@
-"""A cluster's certificates: renewed in time for the keys that are there, and what is told of those that end."""
+"""Test that certificates are renewed in time with their existing keys, and that expiry is reported."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ DAY_S = 86400.0
 
 
 class Later(RealClock):
-    """As many days from now as it is told."""
+    """A clock that runs `days` days ahead."""
 
     days = 0.0
 
@@ -51,7 +51,7 @@ def site(layout: Layout, clock: Later) -> tuple[Layout, ClusterConfig, Host]:
 
 
 def ensure(layout: Layout, config: ClusterConfig, host: Host) -> dict[str, bytes]:
-    """All files of certificates and keys after it."""
+    """Create or renew the certificates, and return the content of all certificate and key files."""
     certificates.ensure(layout, config, on_lan(layout, config, Surroundings()), host)
     return {str(path.relative_to(layout.state)): path.read_bytes() for path in Path(layout.state).rglob("pki/*.*")}
 
@@ -88,7 +88,7 @@ def test_certificates_that_expire_soon_are_reported(site: tuple[Layout, ClusterC
 def test_kubeconfigs_get_the_renewed_certificate(
     site: tuple[Layout, ClusterConfig, Host], clock: Later, tmp_path: Path
 ) -> None:
-    """Not one in which somebody has put another user in its place."""
+    """A kubeconfig whose user entry was replaced is left unchanged."""
     layout = site[0]
     ensure(*site)
     mine, other, gone = (tmp_path / name for name in ("mine", "other", "gone"))
@@ -119,7 +119,7 @@ def short(site: tuple[Layout, ClusterConfig, Host]) -> Iterator[tuple[Layout, Cl
 
 
 def test_running_cluster_renews_certificates_unless_a_command_holds_it(short: tuple[Layout, ClusterConfig]) -> None:
-    """But not while a command changes it."""
+    """Renewal does not run while a command holds the cluster lock."""
     layout, config = short
     path = Path(layout.pki, "apiserver.crt")
     before = path.read_bytes()

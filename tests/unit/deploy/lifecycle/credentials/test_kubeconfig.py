@@ -73,7 +73,7 @@ def test_names_that_kubectl_would_misread_are_quoted(tmp_path: Path) -> None:
 
 
 def test_a_link_stays_and_is_written_through(tmp_path: Path) -> None:
-    """As people have it who keep their files in one repository."""
+    """Users who keep their dotfiles in a repository often symlink their kubeconfig."""
     kept, link = tmp_path / "dotfiles", tmp_path / "config"
     link.symlink_to(kept)
     for _ in range(2):  # at first it leads to nothing

@@ -1,4 +1,4 @@
-"""A cluster's context is in the kubeconfigs of who typed the command, also by `sudo`."""
+"""Test that a cluster's context is added to the invoking user's kubeconfigs, including under `sudo`."""
 
 from __future__ import annotations
 

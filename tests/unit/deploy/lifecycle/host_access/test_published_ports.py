@@ -1,4 +1,4 @@
-"""What a new cluster gets of this machine's network, and what it is refused, by which flag."""
+"""Test which host ports a new cluster gets, and that conflicts name the responsible flag."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who has started a cluster is told what nobody can know."""
+"""Test the hints that explain how to reach a newly started cluster."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ NAMES = ("etcd-1", "etcd-2", "etcd-3")
 
 
 def answers(*errors: str, leaders: tuple[int, ...] = (1, 1, 1), held: int = 1) -> dict[str, pb.StatusResponse | None]:
-    """Of three members; leader -1 is one that does not answer."""
+    """Build status responses for three members. A leader of -1 means that the member does not respond."""
     return {
         name: None
         if leader < 0

@@ -1,4 +1,4 @@
-"""What `argosy store` writes down before each step, so that whatever was cut off goes on; the store only answers."""
+"""Test that `argosy store` saves its progress before each step, so that it can resume. etcd is faked."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Written:
             raise store_members.StoreError("no leader")
 
     def members(self) -> dict[int, bool]:
-        """Whether each serves."""
+        """Return whether each member is serving, by member number."""
         return {item.number: item.serves for item in self.config.members_of_store}
 
 
