@@ -42,7 +42,7 @@ class Machine:
     """The name of the cluster on this machine."""
     kubeconfig: Path
     is_far: bool = False
-    """In a second segment, for which the switch is a router."""
+    """Whether the machine is in the second subnet, which the switch routes to."""
 
     @property
     def ip(self) -> str:
@@ -94,7 +94,7 @@ class Machine:
         return [self.run("cat", f"/proc/sys/net/ipv4/{name}").stdout for name in SETTINGS]
 
     def network(self) -> dict[str, str]:
-        """Links and routes, and the rules of either kind, but for the empty built-in chains."""
+        """Return the machine's links, routes, and Argosy-related iptables and nftables rules."""
         saved = self.run("sh", "-c", "iptables-save; ip6tables-save; nft list tables").stdout
         lines = [
             line for line in saved.splitlines() if re.search(r"^-A|^:(KUBE|CNI)|table.* (kube-proxy|argosy)", line)

@@ -11,10 +11,9 @@ from argosy.wire import pki
 
 
 def serve(cluster: Cluster, space: str, name: str, program: Path, ports: dict[int, int], folder: Path) -> bytes:
-    """Applies a Deployment, a Service and a ServiceAccount of that name; gives the authority of its certificate.
-
-    `ports` lead from the Service to the pod. The program gets /tls, where tls.crt and tls.key are, and the pod's
-    ports as arguments; it has the standard library alone.
+    """Run `program` as a Deployment with a Service and a ServiceAccount, and return its serving certificate's CA.
+    `ports` maps Service ports to pod ports. The program's arguments are /tls, which holds tls.crt and tls.key, and
+    the pod's ports. It can use only the standard library.
     """
     own = pki.Authority.create(f"{name}-ca", real_host())
     own.issue(name, hosts=[f"{name}.{space}.svc"], server=True).write(str(folder / "server"))

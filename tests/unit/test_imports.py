@@ -1,9 +1,7 @@
-"""What the modules of each process load at once: a start is bound by it.
-
-What every running process of a kind needs is loaded by its entry point, once for all that a cluster's zygote forks
-(deploy/supervisor/zygote.py). What is needed only later, or not by everyone, is imported where it is used. Heavy
-libraries are named here; a process that begins to load one of them at once shows up, and so does a list that is no
-longer true.
+"""Test which heavy libraries each process imports at startup, because imports dominate startup time.
+An entry point imports what every process of its kind needs, once for all that the zygote forks
+(deploy/supervisor/zygote.py). Anything else is imported where it is used. The test fails if a process loads a heavy
+library that is not listed here, or no longer loads one that is.
 """
 
 from __future__ import annotations

@@ -175,7 +175,7 @@ def test_pending_pods_trigger_scale_up(small: Cluster) -> None:
     small.eventually(lambda: said in events(small, "NotTriggerScaleUp"), what="the third pod is told why")
     own = {"key": "pool", "value": "small", "effect": "NoSchedule"}
     node = nodes(small)[0]
-    # The one that evicts from nodes that are not ready goes with the node controller's next round.
+    # The node controller removes the not-ready taint in its next sync.
     small.eventually(lambda: small.get("node", node)["spec"]["taints"], equals=[own])
 
     status = small.get("configmap", "cluster-autoscaler-status", "-n", "kube-system")["data"]["status"]
@@ -214,7 +214,7 @@ def test_scale_down_waits_for_volumes_and_pdbs_then_drains_nodes(small: Cluster)
     assert nodes(small) == first
     assert set(first) <= set(small.processes()), "taken over by the new supervisor"
 
-    # In place, for new pods could find room on one node, and none would have to be drained.
+    # Resize in place, because new pods could fit on one node and leave nothing to drain.
     pods = [meta.name(pod) for pod in small.get("pods", "-n", SPACE, "-l", "app=web")["items"]]
     less = json.dumps({"spec": {"containers": [{"name": "app", "resources": {"requests": {"cpu": "300m"}}}]}})
     for pod in pods:

@@ -31,7 +31,7 @@ DENY_ALL = {
 
 @dataclass
 class Site:
-    """The server's machine is a node too, in nftables mode. The other machine is a node behind a router."""
+    """Two firewalled machines: a server that is also an nftables-mode node, and a node behind a router."""
 
     server: Machine
     far: Machine

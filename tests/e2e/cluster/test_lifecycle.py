@@ -300,7 +300,7 @@ def complaint(
     """Return a function that runs a failing command in this process, for speed, and returns its stderr."""
 
     def say(command: str, *arguments: str) -> str:
-        # Those that the command sets are as before afterwards.
+        # Use monkeypatch, so that the variables that the command sets are restored.
         for name, value in {**places.SAFE, "PATH": os.environ["PATH"], "KUBECONFIG": str(one.kubeconfig)}.items():
             monkeypatch.setenv(name, value)
         monkeypatch.setattr(sys, "argv", ["argosy", *command.split(), "--name", one.name, *arguments])

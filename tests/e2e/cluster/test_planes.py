@@ -20,7 +20,7 @@ from tests.e2e.planes import ADDRESS, VIRTUAL_IP, Load, await_served_by, cluster
 from tests.stored.write import SEALING
 
 MOST_PAUSE_S = 20.0
-"""Two or three seconds are usual; the rest is for a machine that is busy."""
+"""Failover usually takes two or three seconds; the margin is for a busy machine."""
 
 
 @dataclass
@@ -30,7 +30,7 @@ class Site:
     service_ip: str
     for_servers: list[str]
     for_nodes: list[str]
-    """The two lines by which machines join."""
+    """The `argosy join` arguments for nodes. `for_servers` has those for control planes."""
 
     def load(self, staying: Machine) -> Load:
         return Load(self.node, staying, self.service_ip)

@@ -29,7 +29,7 @@ from tests.e2e.stream import Stream
 
 @pytest.fixture(scope="module")
 def configuration(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """What the cluster is started from."""
+    """Write the configuration file that the cluster starts from."""
     folder = tmp_path_factory.mktemp("configuration")
     (folder / "manifests").mkdir()
     (folder / "manifests" / "first.yaml").write_text(
@@ -115,7 +115,7 @@ def test_up_reapplies_an_unchanged_and_a_changed_config_file(small: Cluster, con
 
 
 def test_stop_and_start_preserve_objects_and_restart_pods(small: Cluster) -> None:
-    """Its pods end in order, and run again: also one that no controller would replace."""
+    """Pods terminate gracefully and run again, including one that has no controller."""
     small.kubectl("create", "configmap", "kept", "--from-literal=a=b")
     save = "trap 'sleep 1; echo saved >>/data/log; exit' TERM; echo begun >>/data/log; while :; do sleep 0.1; done"
     folder = {"name": "data", "hostPath": {"path": "/var/lib/saver", "type": "DirectoryOrCreate"}}

@@ -43,7 +43,7 @@ def running(cluster: Cluster) -> list[str]:
 
 
 def stepped_down(cluster: Cluster, name: str) -> int:
-    """How often a candidate noticed that the lease is not its own any more."""
+    """Return how many times a process logged that it lost its leader lease."""
     return Path(Layout(cluster.name).log(name)).read_text(errors="replace").count("lost the lease")
 
 
@@ -198,7 +198,7 @@ def test_a_node_is_kept_down_and_comes_back_with_its_volumes(pair: Cluster) -> N
     pair.apply(claim, diary)
 
     def written(times: int) -> list[str]:
-        """When the container started."""
+        """Wait until the container has started `times` times, and return the start timestamps."""
         return pair.eventually(
             lambda: found if len(found := pair.exec("diary", "cat", "/data/file").split()) == times else []
         )

@@ -29,7 +29,7 @@ def store_holds(cluster: Cluster, text: bytes) -> bool:
 
 
 def sealed_by(cluster: Cluster, kind: str = "aesgcm:v1") -> dict[str, str]:
-    """The key that seals each Secret in the store, by `NAMESPACE/NAME`; "" for one of another kind of provider."""
+    """Return each stored Secret's encryption key name by `NAMESPACE/NAME`, or "" if its provider is not `kind`."""
     found = json.loads(etcdctl(cluster, "get", "--prefix", SECRETS, "-w", "json"))
     by = {}
     for item in found["kvs"]:

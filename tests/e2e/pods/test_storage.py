@@ -1,4 +1,4 @@
-"""Claims, volumes and the class local-path with real containers and real folders."""
+"""Test PVCs, PVs and the local-path StorageClass with real containers and directories."""
 
 from __future__ import annotations
 

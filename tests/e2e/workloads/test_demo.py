@@ -1,4 +1,4 @@
-"""The demo: the manifest to the letter, its Services, a rolling update without a lost request, self-healing."""
+"""Test the unmodified demo manifest: its Services, a rolling update without lost requests, and self-healing."""
 
 from __future__ import annotations
 
@@ -124,7 +124,7 @@ def test_history_and_undo(demo: Demo) -> None:
 
 @pytest.fixture(scope="module")
 def probed(cluster: Cluster) -> Iterator[Demo]:
-    """Two of the demo's pods, probed each second: by the demo's own periods a probe takes half a minute to act."""
+    """Run two demo pods that are probed every second, because the demo's own probes take 30 s to act."""
     manifest = yaml.safe_load((EXAMPLES / "api-server.yaml").read_text(encoding="utf-8"))
     (container,) = manifest["spec"]["template"]["spec"]["containers"]
     # A busy machine is not to be taken for a container that hangs.

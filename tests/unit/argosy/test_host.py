@@ -1,4 +1,4 @@
-"""The real host's randomness, of which it draws some in advance."""
+"""Test the real host's random number source, which prefetches random bytes."""
 
 import subprocess
 import sys

@@ -1,4 +1,4 @@
-"""Resources' names are those of their kinds."""
+"""Test that resource names match the definitions of their kinds."""
 
 from argosy.controller import ResourceName
 from argosy.kinds import KINDS

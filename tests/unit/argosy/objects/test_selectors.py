@@ -1,4 +1,4 @@
-"""Selectors against a model that reads them word by word."""
+"""Test label selectors against a simple reference model."""
 
 import pytest
 from hypothesis import given

@@ -1,4 +1,4 @@
-"""What must not be in a recording, and what only looks like it."""
+"""Test that secrets are redacted from recordings and that similar-looking values are kept."""
 
 from __future__ import annotations
 

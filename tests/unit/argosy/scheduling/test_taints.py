@@ -1,4 +1,4 @@
-"""Taints as flags have them."""
+"""Test parsing taints from command-line flags."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""One suite for every Network: gRPC itself, calls without its library, and the in-memory twin."""
+"""Run one test suite against every Network: grpcio, Argosy's own HTTP/2 stack, and the in-memory one."""
 
 import asyncio
 import datetime

@@ -1,4 +1,4 @@
-"""Frames on a slow link."""
+"""Test how frames are delayed on a slow link."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A supervisor's process that begins early leaves nothing behind unless it is told to go on."""
+"""Test that a supervisor process started early leaves nothing behind unless it is told to continue."""
 
 from __future__ import annotations
 

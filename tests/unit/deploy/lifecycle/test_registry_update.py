@@ -1,4 +1,4 @@
-"""What is removed from a running node before it gets other registries."""
+"""Test what is removed from a running node when its registry configuration changes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A further class takes the default from `local-path`, and never from one that a user chose."""
+"""Test that an added StorageClass replaces `local-path` as the default, but never a user's default."""
 
 from __future__ import annotations
 

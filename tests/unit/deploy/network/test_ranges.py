@@ -1,4 +1,4 @@
-"""Each LAN has a range that nothing else on the machine has."""
+"""Test that each cluster LAN gets a CIDR that nothing else on the machine uses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The relay between a namespace and the machine: bytes both ways, and ends that end together."""
+"""Test that the relay between a namespace and the host copies bytes both ways and closes both ends together."""
 
 from __future__ import annotations
 

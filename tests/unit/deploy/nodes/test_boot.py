@@ -49,7 +49,7 @@ def boot(folder: Path, then: str, **files: str) -> str:
 
 @pytest.mark.root
 def test_what_a_node_writes_stays_with_it_and_outlives_its_crash(folder: Path) -> None:
-    """Wherever it lies: the tutorials' /mnt/data, and the machine's other disks."""
+    """This holds for any path, such as the tutorials' /mnt/data or the machine's other disks."""
     name = f"argosy-{folder.name}"
     boot(
         folder,
@@ -83,7 +83,7 @@ def test_files_that_the_last_boot_wrote_do_not_stay(folder: Path) -> None:
 def test_mount_points_created_on_the_host_are_removed_with_the_last_node(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Not while another node has its own mounted there, which then sees to them."""
+    """Mount points stay while another node uses them; that node removes them later."""
     monkeypatch.setattr(Layout, "state", property(lambda self: str(tmp_path / self.name)))
     clusters = ["one", "two"]
     monkeypatch.setattr(mount_leftovers.cluster, "clusters", lambda: clusters)

@@ -1,4 +1,4 @@
-"""CertificateSigningRequests: who asks, and how they are decided."""
+"""Test how CertificateSigningRequests record their requester and are approved or denied."""
 
 from __future__ import annotations
 

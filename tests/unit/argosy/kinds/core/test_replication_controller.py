@@ -1,4 +1,4 @@
-"""ReplicationControllers: what they take from their template."""
+"""Test the defaults that ReplicationControllers take from their pod template."""
 
 from tests.unit.argosy.kinds.rules import cells, failures, made, workload_spec
 

@@ -1,4 +1,4 @@
-"""RuntimeClasses: where pods of one run, and what it costs."""
+"""Test the scheduling and overhead fields of RuntimeClasses."""
 
 from __future__ import annotations
 
