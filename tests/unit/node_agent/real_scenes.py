@@ -1,4 +1,4 @@
-"""What happens on a real node: each scene is one test of `test_agent_containerd.py`, run inside the node."""
+"""Scenarios that run inside a real node. Each is one test of `test_agent_containerd.py`, which selects it by name."""
 
 import asyncio
 import base64
@@ -26,7 +26,7 @@ SERVE = "mkdir -p /tmp/w && echo fine > /tmp/w/ok && exec httpd -f -p 8080 -h /t
 
 
 async def whole_pod(world: RealWorld) -> None:
-    """Environment, volumes, probes, hosts and resolv.conf, the termination message, logs, and a clean end."""
+    """Check a pod's environment, volumes, probes, hosts file, logs and clean deletion."""
 
     def put(resource: str, kind: str, name: str, **content: object) -> None:
         world.api.put(resource, {"kind": kind, "metadata": {"name": name, "namespace": "default"}, **content})
@@ -120,7 +120,7 @@ async def whole_pod(world: RealWorld) -> None:
 
 
 async def agent_restart(world: RealWorld) -> None:
-    """kill -9 of the agent and of containerd touch no container; pods deleted meanwhile are ended."""
+    """Check that killing the kubelet and containerd affects no container, and that pods deleted meanwhile stop."""
     for name in ("stays", "goes"):
         world.api.put("pods", make_pod(name, containers=[SLEEPER], terminationGracePeriodSeconds=1))
     await world.running("default/stays")
@@ -150,7 +150,7 @@ async def agent_restart(world: RealWorld) -> None:
 
 
 async def node_crash(world: RealWorld) -> None:
-    """After a new boot nothing of before runs: the pod starts again in a new sandbox, its old address is free."""
+    """Check that after a reboot the pod restarts in a new sandbox and only its current IP is allocated."""
     world.api.put("pods", make_pod(containers=[SLEEPER]))
     await world.running("default/web")
     await world.stop()
@@ -167,7 +167,7 @@ async def node_crash(world: RealWorld) -> None:
 
 
 async def bandwidth(world: RealWorld) -> None:
-    """A pod's annotations become queues on the node, which go with the pod."""
+    """Check that bandwidth annotations create qdiscs on the node, which are removed with the pod."""
 
     def rates() -> list[int]:
         queues = json.loads(subprocess.run(["tc", "-json", "qdisc"], capture_output=True, check=True).stdout)
@@ -183,7 +183,7 @@ async def bandwidth(world: RealWorld) -> None:
 
 
 async def limits(world: RealWorld) -> None:
-    """A container that eats memory is OOMKilled and says so; a failing command leaves its message."""
+    """Check the status of containers that are OOM-killed, write a termination message, or cannot start."""
     eater = {
         "name": "main",
         "image": IMAGE,
@@ -207,7 +207,7 @@ async def limits(world: RealWorld) -> None:
 
 
 async def pod_limits(world: RealWorld) -> None:
-    """A container without limits has its pod's, by which programs size themselves; also what is mounted in memory."""
+    """Check that a container without limits, and its memory volume, inherit the pod-level limits."""
     volumes = [{"name": "memory", "emptyDir": {"medium": "Memory"}}]
     mounted = {**SLEEPER, "volumeMounts": [{"name": "memory", "mountPath": "/memory"}]}
     limits = {"limits": {"memory": "64Mi", "cpu": "500m"}}
@@ -219,7 +219,7 @@ async def pod_limits(world: RealWorld) -> None:
 
 
 async def hanging_shim(world: RealWorld) -> None:
-    """containerd cannot end what its shim does not answer for: both are killed, and the pod begins anew."""
+    """Check that a pod restarts after its processes are killed while its shim hangs."""
     world.api.put("pods", make_pod(containers=[SLEEPER]))
     await world.running("default/web")
     assert world.agent is not None
@@ -236,7 +236,7 @@ async def hanging_shim(world: RealWorld) -> None:
 
 
 async def lost_state(world: RealWorld) -> None:
-    """Pods whose OCI state is lost get SIGTERM and terminate, and leave nothing; their neighbour is left alone."""
+    """Check that pods with lost OCI state terminate cleanly and do not affect another pod."""
     script = "trap 'echo bye > /said/$HOSTNAME; exit' TERM; sleep 1000 & wait"
     polite = {**SLEEPER, "command": ["sh", "-c", script], "volumeMounts": [{"name": "said", "mountPath": "/said"}]}
     said = {"name": "said", "hostPath": {"path": "/run/said", "type": "DirectoryOrCreate"}}
@@ -271,7 +271,7 @@ def _comm(pid: str) -> str:
 
 
 async def hanging_volume(world: RealWorld) -> None:
-    """A path on a file server that is away: here one in user space that never answers."""
+    """Check that a hostPath on an unresponsive file system, simulated with FUSE, blocks only its own pod."""
     os.makedirs("/run/away")
     device = os.open("/dev/fuse", os.O_RDWR)
     options = f"fd={device},rootmode=40000,user_id=0,group_id=0,allow_other"
@@ -290,7 +290,7 @@ async def hanging_volume(world: RealWorld) -> None:
 
 
 async def unpacking(world: RealWorld) -> None:
-    """containerd is asked for what it unpacks, as a pull may take as long as that."""
+    """Check that the kubelet detects containerd unpacking layers, which can take as long as the download."""
     assert not await world.cri._is_unpacking()
     ctr = ("ctr", "--address", containerd.SOCKET, "-n", "k8s.io", "snapshots", "prepare")
     run(*ctr, "extract-123-abc sha256:1")
@@ -298,8 +298,9 @@ async def unpacking(world: RealWorld) -> None:
 
 
 async def cut_off(world: RealWorld) -> None:
-    """Pods that go while they are made, an agent and a containerd killed meanwhile: no address is freed too early or
-    kept for ever, no pod stays, and a process that somebody left in a pod's cgroup holds it up no longer."""
+    """Check that interrupting pod creation, the kubelet or containerd neither leaks IPs nor frees them early.
+    No pod may remain, even if a stray process was left in its cgroup.
+    """
     folder = "/run/cni/networks/argosy"
     port = {"containerPort": 80, "hostPort": 8081}
 
@@ -339,7 +340,7 @@ async def cut_off(world: RealWorld) -> None:
     for path in group.folders(uid):  # type: ignore[attr-defined]
         os.makedirs(f"{path}/left", exist_ok=True)
         with contextlib.suppress(OSError), open(f"{path}/left/cgroup.procs", "w", encoding="ascii") as file:
-            file.write(str(left.pid))  # a cpuset without processors takes none
+            file.write(str(left.pid))  # a cpuset without CPUs accepts no process
     await world.delete("first")
     await world.until(lambda: [meta.name(pod) for pod in world.api.all("pods")] == ["second"])
     assert await left.wait() == -9
@@ -348,7 +349,7 @@ async def cut_off(world: RealWorld) -> None:
 
 
 async def collected_logs(world: RealWorld) -> None:
-    """A collector in a pod, which sees the node's /var/log alone, misses no line of a log that is rotated."""
+    """Check that a collector pod that sees only the node's /var/log misses no line across log rotations."""
     await world.stop()
     agent.LOG_ROTATION_S, files.SWEEPS = 1.0, 2
     world.start(container_log_max_bytes=1000, container_log_max_files=3)

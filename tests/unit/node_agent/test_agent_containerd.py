@@ -1,4 +1,4 @@
-"""The node agent on real containers: containerd, CNI and cgroups."""
+"""Tests for the kubelet with real containers: containerd, CNI and cgroups."""
 
 from pathlib import Path
 

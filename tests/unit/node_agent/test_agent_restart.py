@@ -1,4 +1,4 @@
-"""What survives the agent, the runtime, the API server and the node, on a hollow node."""
+"""Tests for what survives restarts of the kubelet, runtime, API server and node, on a hollow node."""
 
 import asyncio
 
@@ -192,7 +192,7 @@ async def test_the_node_controllers_unknown_is_overwritten_at_once(world: World)
 async def test_existing_node_recovers_although_node_creation_is_denied(
     world: World, *, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """A policy against new Nodes says nothing about those that there are. A deleted one has to wait for leave."""
+    """A policy against new Nodes does not affect existing ones. A deleted Node waits until creation is allowed."""
     denied = status.invalid("", "Node", NODE, [status.forbidden_field("", "no new nodes")])
     world.api.fail = lambda verb, resource, _obj: denied if (verb, resource) == ("create", "nodes") else None
     await world.stop()
@@ -217,7 +217,7 @@ async def test_a_deleted_node_registers_again(world: World) -> None:
 
 @scene(play)
 async def test_reregistered_node_is_not_ready_without_a_pod_cidr(world: World) -> None:
-    """They would get addresses of the range that it had before, which may be another node's by now."""
+    """Otherwise pods would get IPs from its previous CIDR, which may now belong to another node."""
     world.api.pod_cidr = ""
     world.api.remove("nodes", NODE)
     seen = []

@@ -1,4 +1,4 @@
-"""What a node added to its machine's network goes; what others have stays."""
+"""Tests that cleanup removes only the network state that the node added to its machine."""
 
 from __future__ import annotations
 

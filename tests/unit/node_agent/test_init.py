@@ -1,4 +1,4 @@
-"""A node's PID 1 keeps its services running, reaps, and ends them in order."""
+"""Tests that a node's PID 1 restarts its services, reaps orphans and stops services in order."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def eventually(check: Callable[[], bool], timeout_s: float = 10.0) -> None:
 
 
 class Node:
-    """A running `node_agent.init` with services of the test's."""
+    """A running `node_agent.init` process with services defined by the test."""
 
     def __init__(self, folder: Path, services: list[dict]) -> None:
         self.folder = folder
@@ -102,7 +102,7 @@ def test_dead_service_is_restarted(start) -> None:
 
 
 class SetClock(RealClock):
-    """A clock that stands where the test puts it."""
+    """A clock whose monotonic time the test sets."""
 
     now_s = 100.0
 
@@ -160,7 +160,7 @@ def test_sigterm_ends_services_in_order(start, tmp_path: Path) -> None:
     [(True, False, 60.0, ["pods", "last"]), (False, True, 60.0, ["last"]), (False, False, 0.3, ["last"])],
 )
 def test_an_orderly_stop_waits_for_the_pods(start, tmp_path: Path, ends, hurried, most_s, noted) -> None:
-    """The agent, which SIGPWR tells of it, has a bounded time; SIGINT cuts that short."""
+    """The kubelet is notified by SIGPWR and has a limited time, which SIGINT cuts short."""
     told = f"echo pods >>{tmp_path}/order; exit 0" if ends else "sleep 1000 & wait"
     agent = f"trap '{told}' PWR; touch {tmp_path}/agent.up; while :; do sleep 0.05; done"
     last = f"trap 'echo last >>{tmp_path}/order; exit 0' TERM; touch {tmp_path}/last.up; while :; do sleep 0.05; done"
@@ -179,7 +179,7 @@ def test_an_orderly_stop_waits_for_the_pods(start, tmp_path: Path, ends, hurried
 
 
 def test_orphans_are_reaped(tmp_path: Path) -> None:
-    """As PID 1 of a pid namespace of its own it gets everybody's orphans."""
+    """As PID 1 of its own PID namespace, init inherits every orphan."""
     if os.geteuid() != 0:
         pytest.skip("needs root")
     script = "for i in 1 2 3 4 5; do (sleep 0.01 &) ; done; exec sleep 1000"
@@ -225,7 +225,7 @@ def test_orphans_are_reaped(tmp_path: Path) -> None:
 
 
 def test_init_imports_no_heavy_modules() -> None:
-    """There is one per node: what it imports is memory, times the number of nodes."""
+    """Every node runs one init, so each import costs memory on every node."""
     code = "import sys; import argosy.node_agent.init; print(*sorted(m.partition('.')[0] for m in sys.modules))"
     done = subprocess.run(
         [sys.executable, "-s", "-S", "-P", "-c", code],
@@ -250,7 +250,7 @@ def test_init_imports_no_heavy_modules() -> None:
 
 
 def test_a_python_service_is_forked_first_and_executed_later(tmp_path: Path) -> None:
-    """What PID 1 has loaded already is there in the first, and is not in the second."""
+    """Modules that PID 1 has loaded are present in the first run but not in the second."""
     (tmp_path / "served.py").write_text(
         "import json, os, signal, sys\n"
         "if __name__ == '__main__':\n"

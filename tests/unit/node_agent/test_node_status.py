@@ -1,4 +1,4 @@
-"""The Node's status as its agent writes it."""
+"""Tests for the Node status that the kubelet writes."""
 
 import asyncio
 
@@ -41,7 +41,7 @@ def test_stale_node_cache_does_not_revert_status_writes():
 
 
 def test_node_declares_the_restart_all_containers_feature():
-    """kube-scheduler gives pods with such a rule to no other."""
+    """kube-scheduler places pods with such a rule only on nodes that declare the feature."""
 
     async def scene(world):
         declared = meta.status(world.api.one("nodes", NODE))["declaredFeatures"]

@@ -1,4 +1,4 @@
-"""A hollow node with a real node's managers, on a described machine, in virtual time."""
+"""A hollow node with the real resource managers and a fake machine topology, in virtual time."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ STATIC_MEMORY = {"memory_manager_policy": "Static", "reserved_memory": "0:memory
 
 
 class Managed(World):
-    """Two NUMA nodes: 0 has the CPUs 0-3 and 8-11."""
+    """A node with resource managers and two NUMA nodes, of which node 0 has CPUs 0-3 and 8-11."""
 
     def __init__(self, world: World, folder: Path, settings: dict[str, Any]) -> None:
         super().__init__(world.host, world.api, world.client)
@@ -37,7 +37,7 @@ class Managed(World):
         self.settings = settings
 
     async def boot(self, *, rebooted: bool = False) -> None:
-        """An agent; after the one before it."""
+        """Start a kubelet, stopping the previous one first."""
         await self.stop()
         config = hollow_config(NODE, "10.77.3.1", **self.settings)
         hollow = hollow_agent(NODE, "", self.host, self.client, self.runtime, cpus=16, memory_bytes=20 * GIB).machine
@@ -50,12 +50,12 @@ class Managed(World):
         await self.until(lambda: conditions.is_true(self.api.one("nodes", NODE) or {}, "Ready"))
 
     def new_plugin(self, *nodes: Iterable[int], resource: str = GPU) -> DevicePlugin:
-        """With a device `gpu-N` for each of `nodes`; without any, with two that are nowhere."""
+        """Build a device plugin with one `gpu-N` per entry of `nodes`, or by default two without NUMA affinity."""
         devices = {f"gpu-{number}": each for number, each in enumerate(nodes or ((), ()))}
         return DevicePlugin(self.network, f"{self.folder}/device-plugins", resource, devices)
 
     async def plugin(self, *nodes: Iterable[int], resource: str = GPU, **options: bool) -> DevicePlugin:
-        """Such a one, once the Node tells of it."""
+        """Start a device plugin and wait until the Node advertises its devices."""
         plugin = self.new_plugin(*nodes, resource=resource)
         plugin.options = type(plugin.options)(**options)
         await plugin.start()
@@ -74,7 +74,7 @@ class Managed(World):
         await self.running(meta.key(pod))
 
     async def refused(self, pod: JsonObject) -> str:
-        """Reason and message."""
+        """Create a pod, wait until it is rejected, and return the reason and message."""
         await self.client.pods.create(pod)
         await self.until(lambda: self.status(meta.key(pod)).get("phase") == "Failed")
         status = self.status(meta.key(pod))
@@ -88,7 +88,7 @@ class Managed(World):
         return self.container(f"default/{pod}", name)["containerID"].partition("://")[2]
 
     def config(self, pod: str, name: str = "main") -> ContainerConfig:
-        """As the container has it now."""
+        """Return a container's current runtime configuration."""
         return self.runtime._container(self.container_id(pod, name)).config
 
     def devices(self, pod: str, name: str = "main") -> str:

@@ -1,4 +1,4 @@
-"""Device plug-ins on a whole agent: what the Node offers, what containers get, and what outlives which restart."""
+"""Tests for device plugins on a whole kubelet: advertised capacity, allocation, and surviving restarts."""
 
 from __future__ import annotations
 
@@ -220,7 +220,7 @@ def test_a_pod_keeps_its_devices_when_agent_container_and_plug_in_restart(tmp_pa
 
 
 def test_readmitted_pod_keeps_its_devices(tmp_path: Path) -> None:
-    """A static one is by each agent, and any whose status was not written in time."""
+    """Each new kubelet readmits static pods and any pod whose status was not written in time."""
 
     async def scene(world: Managed) -> None:
         await world.plugin()
@@ -250,7 +250,7 @@ def test_node_restart_reallocates_devices_or_fails_the_pod(tmp_path: Path) -> No
         await plugin.start()
         await world.until(lambda: world.container_id("b") != before)
         assert (plugin.calls, world.devices("b")) == ([("Allocate", ["gpu-1"])], "gpu-1")
-        # At the first try after its time is over; they come 10, 20 and 40 s apart.
+        # The pod fails at the first retry after its deadline. Retries come 10, 20 and 40 s apart.
         await world.until(lambda: world.status("default/a")["phase"] == "Failed", limit_s=90.0)
         assert world.status("default/a")["reason"] == "UnexpectedAdmissionError"
         assert "previously allocated devices are no longer healthy" in world.status("default/a")["message"]

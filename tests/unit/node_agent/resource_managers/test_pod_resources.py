@@ -1,4 +1,4 @@
-"""The pod-resources API, asked over its socket."""
+"""Tests for the pod-resources API, over its socket."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Settings that contradict each other or the machine are refused, with what to do about it."""
+"""Tests that settings that conflict with each other or the machine are rejected with a hint."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Devices of the Container Device Interface, as what CRI can say."""
+"""Tests for translating Container Device Interface (CDI) devices into CRI container settings."""
 
 import json
 import os

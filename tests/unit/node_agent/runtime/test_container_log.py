@@ -153,7 +153,7 @@ async def test_follow_through_rotation_until_the_container_ends(*, tmp_path: Pat
 @pytest.mark.parametrize("dropped", [0, 1])
 @scene(real_time)
 async def test_a_reader_that_lags_passes_through_every_rotated_file(*, tmp_path: Path, dropped: int) -> None:
-    """Packed or not, and also when its own is gone."""
+    """This holds whether or not the files are compressed, and even if the file being read was deleted."""
     path = tmp_path / "0.log"
     path.write_text(line(1, "one"))
     alive = True

@@ -1,4 +1,4 @@
-"""Images' files as volumes, by containerd's snapshots: what is asked of it, and what another runtime is told."""
+"""Tests for image volumes backed by containerd snapshots, and for the error with other runtimes."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ FOLDER = "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs"
 
 
 class Containerd:
-    """A channel to a runtime with one image."""
+    """A fake gRPC channel to a containerd with one image."""
 
     def __init__(self, info: str = '{"chainID": "sha256:top"}') -> None:
         self._info = info
         self.views: dict[str, tuple[str, dict[str, str]]] = {}
-        """Layer and labels by key."""
+        """The parent layer and labels of each snapshot view, by key."""
 
     async def unary(
         self, method: str, request: bytes, *, timeout_s: float | None = None, metadata: Metadata | None = None

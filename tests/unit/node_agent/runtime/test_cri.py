@@ -1,4 +1,4 @@
-"""Calls to containerd: what ends them, and what does not."""
+"""Tests for timeouts and cancellation of CRI calls to containerd."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -17,10 +17,12 @@ from tests.scene import scene, virtual_time
 
 
 class Containerd:
-    """A channel to a runtime that takes `work_s` for each call, and downloads until `stalls_at_s`."""
+    """A fake channel to a runtime that takes `work_s` per call and downloads until `stalls_at_s`."""
 
     def __init__(self, work_s: float, stalls_at_s: float | None = None, *, unpacks: bool = False) -> None:
-        """Without `stalls_at_s` it does not tell of downloads; with `unpacks` it goes on to unpack then."""
+        """Create the fake. Without `stalls_at_s` it reports no progress; with `unpacks` it unpacks after that
+        time.
+        """
         self._work_s, self._stalls_at_s, self._unpacks = work_s, stalls_at_s, unpacks
         self.ended: list[str] = []
 
@@ -69,7 +71,7 @@ class Containerd:
 async def test_cancelling_the_caller_does_not_cancel_the_cri_call(
     *, call: Callable[[CriRuntime], Awaitable[object]], waits: bool
 ) -> None:
-    """However often who waits for it is cancelled; only calls that may take long let them go before."""
+    """This holds for repeated cancellation too. Only potentially long calls release the caller early."""
     containerd = Containerd(10.0)
     task = asyncio.ensure_future(call(CriRuntime(containerd)))
     for _ in range(3):
@@ -84,7 +86,7 @@ async def test_cancelling_the_caller_does_not_cancel_the_cri_call(
 @pytest.mark.parametrize(("stalls_at_s", "within_s"), [(3000.0, 3400.0), (0.0, 1000.0)])
 @scene(virtual_time)
 async def test_stalled_pull_fails_with_a_timeout(*, stalls_at_s: float, within_s: float) -> None:
-    """Also one in which nothing was ever downloaded: a registry that takes connections and says nothing."""
+    """This includes a pull that never downloads anything, from a registry that connects but never responds."""
     told: list[float] = []
     with pytest.raises(RuntimeFailure, match="no progress") as failure:
         await CriRuntime(Containerd(10_000.0, stalls_at_s)).pull_image("large:1", None, None, told.append)
@@ -108,7 +110,7 @@ async def test_a_slow_pull_takes_as_long_as_it_needs() -> None:
 
 @scene(virtual_time)
 async def test_a_container_that_hangs_hides_only_its_own_statistics() -> None:
-    """containerd asks each one's shim, and waits for all."""
+    """containerd queries every container's shim and waits for all of them."""
 
     class Hanging(Containerd):
         async def unary(self, method: str, request: bytes, *, timeout_s: float = 0.0, **more: object) -> bytes:
@@ -130,7 +132,7 @@ async def test_a_container_that_hangs_hides_only_its_own_statistics() -> None:
 async def test_sandbox_stops_despite_a_truncated_cni_result(
     *, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A containerd that was killed as it wrote it never could."""
+    """If containerd is killed while writing that file, it can never stop the sandbox by itself."""
     monkeypatch.setattr(cni_results, "FOLDER", str(tmp_path))
     broken, whole = tmp_path / "argosy-one-eth0", tmp_path / "cni-loopback-one-lo"
     other = tmp_path / "argosy-two-eth0"

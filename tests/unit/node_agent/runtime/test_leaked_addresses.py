@@ -1,4 +1,4 @@
-"""Addresses that nobody holds are free again."""
+"""Tests that leaked pod IP addresses are reclaimed."""
 
 import asyncio
 from collections.abc import Sequence
@@ -23,7 +23,7 @@ async def test_addresses_that_were_left_behind_keep_no_pod_from_starting(world: 
 
 @scene(play)
 async def test_ip_of_a_starting_pod_is_not_reclaimed(world: World) -> None:
-    """Also while housekeeping looks for what nobody holds, and when the agent is another one by then."""
+    """This holds while housekeeping looks for leaks, and across a kubelet restart."""
 
     async def of_a_former_agent(world: World) -> Sequence[str]:
         config = SandboxConfig("another", "default", "another", 0, "", "", "", None)

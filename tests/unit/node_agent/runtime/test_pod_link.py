@@ -1,4 +1,4 @@
-"""A pod's link as newer CNI plug-ins make it."""
+"""Tests for a pod's network interface as newer CNI plugins create it."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""What happens in the runtime is noticed promptly, in whatever order events and lists arrive."""
+"""Tests that runtime changes are noticed promptly, in whatever order events and lists arrive."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.sim import virtual
 
 
 class Scripted:
-    """A runtime whose lists and events the test says."""
+    """A fake runtime whose lists and events the test controls."""
 
     def __init__(self) -> None:
         self.state: State | None = None
@@ -40,7 +40,7 @@ class Scripted:
 
 
 def run(body: Callable[[Scripted, Relister, list[State | None]], Awaitable[None]]) -> None:
-    """`seen` is the container's state whenever somebody was told of it."""
+    """Run a test with a relister, and pass it a list of the container's state at each notification."""
 
     async def main() -> None:
         runtime, seen = Scripted(), []

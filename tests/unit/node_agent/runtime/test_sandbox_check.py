@@ -18,7 +18,7 @@ CLASH = rt.RuntimeFailure("failed to create shim task: OCI runtime create failed
 
 
 class Runtime(FakeRuntime):
-    """Fails the sandboxes of some handlers."""
+    """A fake runtime that fails to create sandboxes for selected handlers."""
 
     def __init__(self) -> None:
         super().__init__(virtual.virtual_host(asyncio.get_running_loop(), 1), images=[IMAGE])

@@ -1,4 +1,4 @@
-"""Which shims are reaped, and which never are."""
+"""Tests for which containerd shims are reaped and which never are."""
 
 import asyncio
 from collections.abc import Collection

@@ -1,4 +1,4 @@
-"""Which CPUs are chosen on described machines."""
+"""Tests for which CPUs are allocated on given machine topologies."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ TWO = machine()
     [
         (TWO, "0-15", 1, "0"),
         (TWO, "0-15", 2, "0,8"),
-        (TWO, "1-15", 1, "8"),  # the core that is begun already
+        (TWO, "1-15", 1, "8"),  # the core that is already partly used
         (TWO, "1-15", 2, "1,9"),  # a whole one rather than halves of two
         (TWO, "1-15", 3, "1,8-9"),
         (TWO, "1-15", 8, "4-7,12-15"),  # a whole NUMA node

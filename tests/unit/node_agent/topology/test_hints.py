@@ -1,4 +1,4 @@
-"""What the topology manager's policies make of hints. `01+` is the NUMA nodes 0 and 1, preferred."""
+"""Tests for how topology manager policies merge hints. `01+` means NUMA nodes 0 and 1, preferred."""
 
 from __future__ import annotations
 

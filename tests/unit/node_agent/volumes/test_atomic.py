@@ -1,4 +1,4 @@
-"""Readers see all of an update or nothing of it."""
+"""Tests that volume contents are updated atomically."""
 
 import os
 from pathlib import Path
@@ -31,6 +31,6 @@ def test_missing_symlinks_are_restored_by_the_next_write(tmp_path: Path) -> None
 
 @needs_root
 def test_a_link_belongs_to_the_owner_of_its_file(tmp_path: Path) -> None:
-    """In a sticky folder, as a tmpfs is, `fs.protected_symlinks` lets nobody follow a stranger's link."""
+    """In a sticky directory such as a tmpfs, `fs.protected_symlinks` blocks following another user's link."""
     atomic.write(str(tmp_path), {"token": Entry(b"1", 0o600, 1001), "ca.crt": Entry(b"2", 0o644)}, None, 0.0)
     assert [(tmp_path / name).lstat().st_uid for name in ("token", "ca.crt")] == [1001, 0]

@@ -1,4 +1,4 @@
-"""File systems that do not answer hold up the pods that use them, and no others."""
+"""Tests that unresponsive file systems block only the pods that use them."""
 
 import asyncio
 import errno
@@ -14,7 +14,7 @@ from tests.scene import real_time, scene
 
 @scene(real_time)
 async def test_repeated_call_shares_the_hung_one() -> None:
-    """Or each try would leave another thread behind."""
+    """Otherwise each attempt would leak another thread."""
     gate, calls = threading.Event(), []
 
     def look(path: str) -> str:

@@ -1,4 +1,4 @@
-"""Claims as volumes of pods."""
+"""Tests for PVCs as pod volumes."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ CLAIMED = {"persistentVolumeClaim": {"claimName": "c"}}
 
 
 def bound(node: Node, source: JsonObject, **spec: Any) -> JsonObject:
-    """A claim `c` that is bound to a volume of `source`."""
+    """Add a PVC `c` that is bound to a PV with this source, and return it."""
     claim = {
         "metadata": {"name": "c", "namespace": "default", "uid": "u"},
         "spec": {"volumeName": "v"},
@@ -167,7 +167,7 @@ def test_the_pods_group_owns_the_volume_and_links_are_not_followed(tmp_path: Pat
 
 
 def test_a_claim_that_is_being_deleted_serves_while_it_is_protected(tmp_path: Path) -> None:
-    """As a new agent finds it, of whose pod only an init container runs so far."""
+    """A restarted kubelet can meet such a PVC while only the pod's init container is running."""
     node = Node(tmp_path)
     claim = bound(node, {"local": {"path": str(tmp_path)}})
     claim["metadata"] |= {"deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": ["kubernetes.io/pvc-protection"]}
@@ -295,7 +295,7 @@ def test_disk_is_not_formatted_if_read_only_partitioned_or_bad_fs_type(tmp_path:
 def test_file_system_is_resized_when_node_resize_is_pending(
     tmp_path: Path, disk: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A script stands in for resize2fs, which needs CAP_SYS_RESOURCE, as root in a sandbox has not."""
+    """A script replaces resize2fs, which needs CAP_SYS_RESOURCE, and root in a sandbox lacks that."""
     tool, asked = tmp_path / "resize2fs", tmp_path / "asked"
     fails_first = f"test -e {asked} || {{ touch {asked}; echo no room >&2; exit 1; }}"
     tool.write_text(f'#!/bin/sh\n{fails_first}\necho "$@" > {asked}')

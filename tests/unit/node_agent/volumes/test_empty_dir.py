@@ -1,4 +1,4 @@
-"""How long an emptyDir lasts, how large it may be, and what it takes on disk."""
+"""Tests for an emptyDir's lifetime, size limit and disk usage."""
 
 import asyncio
 import os

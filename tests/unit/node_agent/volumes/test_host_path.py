@@ -1,4 +1,4 @@
-"""Paths of the node, checked or made."""
+"""Tests for checking and creating hostPath volumes."""
 
 from pathlib import Path
 

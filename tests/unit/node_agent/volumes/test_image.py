@@ -1,4 +1,4 @@
-"""The files of an image as a volume."""
+"""Tests for image volumes."""
 
 from pathlib import Path
 
@@ -9,7 +9,7 @@ from tests.unit.node_agent.volumes.volume_cases import Node, needs_root, with_vo
 
 @needs_root
 def test_an_images_files_are_mounted_once_however_often_containers_start(tmp_path: Path) -> None:
-    """Those of an image with one layer are a folder of the same disk."""
+    """The files of a single-layer image are a directory on the same file system."""
     layer = tmp_path / "layer"
     layer.mkdir()
     (layer / "word").write_text("hello")

@@ -1,4 +1,4 @@
-"""The provisioner of volumes on the node's own disk."""
+"""Tests for the local-path provisioner, which creates volumes on the node's disk."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def test_unsupported_pvc_options_are_rejected(spec: JsonObject, fields: JsonObje
 
 
 async def here(work: Callable[[], None]) -> None:
-    """The simulator has no threads."""
+    """Run `work` inline, because the simulator has no threads."""
     work()
 
 

@@ -1,4 +1,4 @@
-"""NFS volumes. A script stands in for mount(8), as a kernel need not have the client: it mounts a folder."""
+"""Tests for NFS volumes. A script that bind-mounts a directory replaces mount(8), as the kernel may lack NFS."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ def test_a_mount_that_hangs_ends_with_its_pod(node: Node, tmp_path: Path) -> Non
 
 @contextlib.contextmanager
 def silent_server(target: Path) -> Iterator[None]:
-    """Takes the place of the mount there. It never answers, and afterwards it is gone."""
+    """Replace the mount at `target` with a FUSE mount that never responds, and disconnect it on exit."""
     if not os.path.exists("/dev/fuse"):
         pytest.skip("a mount is broken by way of FUSE")
     mounts.unmount(str(target))

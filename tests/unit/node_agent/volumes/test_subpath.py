@@ -1,4 +1,4 @@
-"""Parts of a volume, which nobody leaves by a link."""
+"""Tests that subPath mounts cannot escape their volume through symlinks."""
 
 import os
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A node's volumes on a real file system, and the objects that they are made of."""
+"""Helpers for testing a node's volumes on a real file system, with fakes for the API objects they use."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-"""A whole agent with real folders, a runtime that pretends and a CSI driver, in virtual time."""
+"""A whole kubelet with real directories, a fake runtime and a CSI driver, in virtual time."""
 
 import asyncio
 import dataclasses
@@ -60,7 +60,7 @@ class CsiWorld(World):
         self.api.put("csidrivers", {"metadata": {"name": NAME}, "spec": {"attachRequired": False, **spec}})
 
     def claim(self, csi: JsonObject | None = None, **spec: Any) -> None:
-        """The claim `data`, bound to the volume `pv-1`."""
+        """Create the PVC `data`, bound to the PV `pv-1`."""
         size, modes = {"storage": "1Gi"}, spec.setdefault("accessModes", ["ReadWriteOnce"])
         made = self.api.put(PVCS, {
             "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data", "namespace": "default"},
@@ -73,7 +73,7 @@ class CsiWorld(World):
         self.api.put(PVS, {"metadata": {"name": "pv-1"}, "spec": volume})
 
     def add_pod(self, name: str = "web", source: JsonObject | None = None, use: Any = None, **spec: Any) -> str:
-        """With the volume `v`; gives its uid."""
+        """Add a pod with the volume `v` and return its UID."""
         use = {"volumeMounts": [{"name": "v", "mountPath": "/v"}]} if use is None else use
         volume = {"name": "v", **(source or {"persistentVolumeClaim": {"claimName": "data"}})}
         pod = make_pod(name, volumes=[volume], containers=[{"name": "main", "image": "busybox:1", **use}], **spec)
@@ -101,7 +101,7 @@ class CsiWorld(World):
         return meta.status(self.api.one("nodes", NODE)).get("volumesInUse") or []
 
     def left(self) -> list[str]:
-        """Files and links in the agent's folder."""
+        """Return the files and symlinks left in the kubelet's directory."""
         found = [path for path in self.root.rglob("*") if path.is_symlink() or not path.is_dir()]
         return sorted(str(path.relative_to(self.root)) for path in found)
 
@@ -111,7 +111,7 @@ async def _at_once(call: Callable[..., Any], *arguments: Any) -> Any:
 
 
 def with_driver(test: Callable[[CsiWorld], Awaitable[None]], *, registered: bool = True) -> None:
-    """A node that is Ready, and a driver whose volumes need no attachment."""
+    """Run a test on a Ready node with a CSI driver whose volumes need no attachment."""
 
     async def main(root: str) -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), "node")

@@ -1,4 +1,4 @@
-"""What the cluster is told of a node's drivers."""
+"""Tests for publishing a node's CSI drivers to the cluster."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Claims that grow, from where the external resizer leaves them."""
+"""Tests for node-side PVC expansion, after the external resizer has finished."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Attaching, staging and publishing, and the way back, with a driver that fails and hangs."""
+"""Tests for attaching, staging, publishing and tearing down CSI volumes, with a driver that fails or hangs."""
 
 import asyncio
 import hashlib

@@ -1,4 +1,4 @@
-"""What the next agent makes of a former one's volumes, the node's orderly stop, and statistics."""
+"""Tests for CSI volumes across kubelet restarts and node shutdown, and for their statistics."""
 
 import asyncio
 import os

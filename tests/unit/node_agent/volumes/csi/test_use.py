@@ -1,4 +1,4 @@
-"""What a driver is told of a volume and its pod."""
+"""Tests for the volume and pod information passed to a CSI driver."""
 
 import asyncio
 import base64

@@ -1,4 +1,4 @@
-"""Claims of local-path grow, are cloned, and have snapshots: the controllers, and nodes with a node's rights."""
+"""Tests for expanding, cloning and snapshotting local-path PVCs, with real controllers and node permissions."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ async def start_node(cluster: Cluster, name: str, root: Path) -> Client:
 
 
 async def begin(cluster: Cluster, root: Path, *, addon: bool = True) -> Path:
-    """Gives the file that the claim `data` has, on node-1."""
+    """Start the cluster, create the PVC `data` on node-1, and return a file in its volume."""
     if addon:
         await define(cluster)
     cluster.controllers(*ALWAYS, *(OF_ADDON if addon else ()), volume_snapshots=addon)
@@ -70,7 +70,7 @@ async def begin(cluster: Cluster, root: Path, *, addon: bool = True) -> Path:
 
 
 async def make(cluster: Cluster, name: str, node: str = "", size: str = "1Gi", **spec: Any) -> None:
-    """`node`: what the scheduler chose."""
+    """Create a local-path PVC. `node` is the node that the scheduler selected."""
     wanted = claim(name, size, **{"storageClassName": "local-path", **spec})
     wanted["metadata"] |= select(node)["metadata"] if node else {}
     await cluster.create(PVCS, wanted)

@@ -1,4 +1,4 @@
-"""Pods stand still for a copy, in real cgroups, and go on whatever becomes of it."""
+"""Tests that pods are frozen in real cgroups during a volume copy, and always thawed afterwards."""
 
 from __future__ import annotations
 

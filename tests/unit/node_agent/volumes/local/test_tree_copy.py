@@ -1,4 +1,4 @@
-"""Copies of folders: what they keep, what they never follow, and what changes between the two passes."""
+"""Tests for directory copies: what they preserve, links they never follow, and changes between the two passes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ as_root = pytest.mark.skipif(os.geteuid() != 0, reason="owners, devices and moun
 
 @pytest.fixture
 def source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Syncing a whole disk takes long on a busy machine; the tests that need it have a disk of their own."""
+    """Create the source directory and skip file system syncs, which are slow on a busy machine."""
     monkeypatch.setattr(tree_copy, "_sync_file_system", lambda _path: None)
     (tmp_path / "source").mkdir()
     return tmp_path / "source"
@@ -37,7 +37,7 @@ def copied(source: Path, between: Callable[[], object] = lambda: None) -> Path:
 
 
 def settle(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """What is there counts as old from the file system's next tick on."""
+    """Make existing files count as unchanged, by waiting for the file system's next timestamp tick."""
     monkeypatch.setattr(tree_copy, "SETTLED_NS", 0)
     mark = folder.parent / "mark"
     mark.touch()
@@ -149,7 +149,7 @@ def test_a_copy_that_fails_or_is_stopped_has_no_target(source: Path) -> None:
 
 @pytest.fixture
 def disk(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
-    """A folder on a file system of its own."""
+    """Yield a directory on its own file system."""
     kind, size_bytes = request.param
     image, point = tmp_path / "image", tmp_path / "disk"
     point.mkdir()
